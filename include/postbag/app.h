@@ -93,6 +93,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  * - But if the setup function calls postbag_on() or postbag_on_slow(), all
  *   sections without a postbag_app_on() call are ignored.  They would otherwise
  *   collect copies of commands that nobody handles.
+ * - Postbag itself handles the section `[consumer postbag]` that `postbag setup
+ *   --remote` writes, on a thread of its own.
  *
  * @param out     release it with postbag_app_close(); NULL on failure
  * @param config  optional; copied.  In config->options and config->mqtt, set only

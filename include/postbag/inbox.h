@@ -445,6 +445,33 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_claim(struct postbag_writer *w,
 POSTBAG_API POSTBAG_CHECK int postbag_inbox_finish(struct postbag_writer *w,
     int64_t arrival, const void *result, size_t result_len);
 
+/* ---- The server's requests --------------------------------------------- */
+
+struct postbag_admin;
+
+/** The size of the buffer for postbag_admin_answer(). */
+enum { POSTBAG_ANSWER_SIZE = 8192 };
+
+/**
+ * Carry out one of the server's requests `inspect`, `requeue`, `discard`, `dismiss`
+ * and `resend` (docs/wire-format.md).  `postbag relay` and postbag_app_open_file()
+ * call this for the section `[consumer postbag]`.  Other firmware can call it in
+ * the slow part of a consumer of that name, and send the reply in its handler.
+ *
+ * After `resend`, the destination's relay reconnects.
+ * @param a        a writable admin (admin.h)
+ * @param dest     the destination; NULL means "main"
+ * @param request  only its consumer, topic and payload are used
+ * @param reply    receives a JSON object.  If the request is refused, its member
+ *                 `error` says why.
+ * @return POSTBAG_OK if there is a reply.  After an error, such as EBUSY or EAGAIN,
+ *         repeat the call later.
+ * @note Blocks for its commits.  Call it with no transaction open.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_answer(struct postbag_admin *a,
+    const char *dest, const struct postbag_command *request,
+    char reply[POSTBAG_ANSWER_SIZE]);
+
 #ifdef __cplusplus
 }
 #endif

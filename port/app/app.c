@@ -167,6 +167,7 @@ static void release(struct app *a)
     postbag_writer_close(a->parts.writer);
     (void)sqlite3_close_v2(a->parts.db);
     postbag_close(a->parts.engine);
+    free(a->remote);
     free(a->reply_topics);
     free(a->device);
     free(a);

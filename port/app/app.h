@@ -9,6 +9,7 @@
 #include "postbag/app.h"
 
 struct app_file;
+struct remote;
 
 struct app {
     /* This member must be first, because the public functions cast a pointer to
@@ -22,6 +23,7 @@ struct app {
     pid_t process;
     /* The configuration file.  It is set only during postbag_app_open_file. */
     struct app_file *file;
+    struct remote *remote; /* NULL unless the file enables requests */
 };
 
 /* The caller's settings with the defaults filled in. */

@@ -12,6 +12,7 @@
 #include "ini/production.h"
 #include "ini/reader.h"
 #include "ini/transports.h"
+#include "remote.h"
 #include "run_dir.h"
 
 struct app_file {
@@ -121,8 +122,10 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
  * The exception is a firmware that has added consumers directly with
  * postbag_on.  Those consumers probably handle the same commands already, so a
  * subscription would store second copies that nobody pulls.  In that case, this
- * function only logs a warning for each unused section. */
-static int subscribe_rest(struct app *a)
+ * function only logs a warning for each unused section.
+ *
+ * The section for the server's requests has its own handler in both cases. */
+static int subscribe_rest(struct app *a, const struct postbag_config *engine)
 {
     const struct config *c = &a->file->config;
     size_t own = postbag_consumer_count(a->parts.engine);
@@ -133,7 +136,12 @@ static int subscribe_rest(struct app *a)
     for (int i = 0; i < c->section_count && err == POSTBAG_OK; i++) {
         if (a->file->is_subscribed[i])
             continue;
-        if (own == 0)
+        if (postbag__remote_is_section(&c->sections[i]))
+            err = postbag__app_report(a,
+                postbag__remote_subscribe(
+                    &a->remote, a->parts.engine, engine, &c->sections[i]),
+                "cannot use [consumer postbag]");
+        else if (own == 0)
             err = subscribe(a, i, NULL, NULL);
         else
             (void)config_report(c, POSTBAG_OK,
@@ -201,7 +209,7 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
         (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
         return config_report(
             c, POSTBAG_EINVAL, "%s: " CONSUMER_NEEDS_CLIENT_ID, c->path);
-    return err == POSTBAG_OK ? subscribe_rest(a) : err;
+    return err == POSTBAG_OK ? subscribe_rest(a, &s->engine) : err;
 }
 
 /* Opens the engine, the database connection and the writer, as the configuration

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The postbag command.  It uses the library's public headers, base/, bridge/,
-# port/app/ini/, port/app/run_dir.h and port/paho/text.h.  Tests link
+# port/app/ini/, port/app/{remote,run_dir}.h and port/paho/text.h.  Tests link
 # postbag_cli_parts; it is an archive so that they get only the objects they use,
 # and can replace common/error.c.
 file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS
@@ -10,7 +10,7 @@ list(REMOVE_ITEM postbag_cli_sources main.c paho_hooks.c)
 if(BUILD_SHARED_LIBS)
   file(GLOB postbag_ini_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/port/app/ini/*.c)
   list(APPEND postbag_cli_sources ${postbag_ini_sources}
-    ${PROJECT_SOURCE_DIR}/port/app/run_dir.c)
+    ${PROJECT_SOURCE_DIR}/port/app/remote.c ${PROJECT_SOURCE_DIR}/port/app/run_dir.c)
 endif()
 add_library(postbag_cli_parts STATIC ${postbag_cli_sources})
 target_include_directories(postbag_cli_parts PUBLIC . ${PROJECT_SOURCE_DIR}/port/app

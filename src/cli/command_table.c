@@ -39,7 +39,7 @@ static int cli_version(const struct args *args)
 const struct command command_table[] = {
     {"setup", "URL", 1, 1,
         " name db config ca-file cert-file key-file username password-file"
-        " owner mqtt-version metered receipts offline ",
+        " owner mqtt-version metered receipts remote offline ",
         "45", "postbag setup mqtt://127.0.0.1 --offline --db gw.db -c new.ini",
         "Test the broker, and write a safe configuration.\n"
         "It also creates a private database, and overwrites nothing. The "

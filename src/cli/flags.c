@@ -171,6 +171,8 @@ static const struct flag flags[] = {
         {"", NULL, "save bytes: readings wait up to 14 min in batches"}},
     {"receipts", 0, SWITCH(receipts),
         {"", NULL, "turn receipts on; the test then needs a back end"}},
+    {"remote", 0, SWITCH(remote),
+        {"", NULL, "let the server resend and repair; implies --receipts"}},
     {"offline", 0, SWITCH(offline), {"", NULL, "test nothing"}},
     {"help", 'h', SWITCH(help), {"", NULL, "show this help"}},
 };

@@ -339,8 +339,13 @@ static void lose_lease(struct engine *e, int64_t now_us)
     stop_links(e, now_us, 0);
     postbag__sender_abandon(&e->sender);
     postbag__lease_lose(&e->lease, now_us);
-    postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_EFENCED,
-        "another relay took destination %s over; standing by", e->lease.dest);
+    if (postbag__lease_is_free(&e->lease))
+        postbag__log(&e->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the lease has ended, as at a resend; reconnecting");
+    else
+        postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_EFENCED,
+            "another relay took destination %s over; standing by",
+            e->lease.dest);
 }
 
 /* Call after the lease was acquired.  Loads the saved cursors and starts to

@@ -98,7 +98,8 @@ void postbag__lease_rollback(struct lease *l)
 
 int postbag__lease_verify(struct lease *l, int64_t now_us)
 {
-    if (now_us / 1000 < l->until_ms && !l->anchor.is_partial)
+    if (now_us / 1000 < l->until_ms && !l->anchor.is_partial &&
+        l->anchor.epoch <= l->epoch)
         return POSTBAG_OK;
     return check_epoch(l);
 }
@@ -151,7 +152,8 @@ static int may_acquire(
 {
     int64_t furthest = postbag__moment_furthest(now_ms, l->lease_ms);
     int has_expired = row->until_ms <= now_ms || row->until_ms > furthest;
-    int has_new_owner = l->watch.epoch >= 0 && row->epoch != l->watch.epoch;
+    int has_new_owner =
+        row->has_owner && l->watch.epoch >= 0 && row->epoch != l->watch.epoch;
 
     l->watch.epoch = row->epoch;
     if (has_new_owner) {
@@ -314,6 +316,13 @@ void postbag__lease_lose(struct lease *l, int64_t now_us)
 {
     end_ownership(l, l->epoch, now_us + CHECK_US);
     l->is_unused = !l->follows_crash;
+}
+
+int postbag__lease_is_free(struct lease *l)
+{
+    struct lease_row row = {0};
+
+    return read_row(l, &row) == POSTBAG_OK && !row.has_owner;
 }
 
 int postbag__lease_give_back(struct lease *l)

@@ -18,6 +18,9 @@
  * and then connects.  Locking must come first.  Otherwise a second relay could find
  * the files unlocked and take over too, and both relays would send.
  *
+ * A resend ends the lease too, so that the owner reloads its state
+ * (admin/resend_store.h).
+ *
  * Every transaction of the owner first checks that the epoch is unchanged, so a
  * replaced owner writes nothing.  That check cannot stop a PUBLISH.  So an owner
  * that was suspended and replaced can still send duplicates.
@@ -89,12 +92,14 @@ POSTBAG_CHECK int postbag__lease_step(
     struct lease *l, int64_t now_us, int has_work);
 int64_t postbag__lease_deadline(const struct lease *l, int has_work);
 /* Checks that no other relay has taken over, and returns EFENCED if one has.  Call
- * it before sending.  It reads the database only if our lease may have expired or
- * l->anchor.is_partial is set. */
+ * it before sending.  It reads the database only if our lease may have expired,
+ * l->anchor.is_partial is set, or the anchor has seen a newer epoch. */
 POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
 /* Gives up ownership of the lease, after EFENCED or after a failed start.  The next
  * attempt to acquire the lease comes a second later. */
 void postbag__lease_lose(struct lease *l, int64_t now_us);
+/* Returns 1 if the database names no owner, and 0 if it does or cannot be read. */
+int postbag__lease_is_free(struct lease *l);
 /* Removes this relay as the owner in outbox_dest after it has lost the lease, so
  * that the next relay does not assume a crash.  Call it at a clean stop.  It does
  * nothing unless l->is_unused is set, and never removes another owner. */

@@ -170,6 +170,51 @@ class NameAndReason050(NameAndReason):
     old_reason = None
 
 
+class Resend(Case):
+    section = "[consumer postbag]\nfilter = gw/postbag/do/+\nidentity = id"
+    options = {**RECEIPTS, "keep_s": 3600, "receipt_window": 50,
+               "sections": section}
+
+    def roll_back_during_resend(self, **old_options):
+        self.begin()
+        consumer = self.start_consumer(self.mosquitto)
+        self.take_over(rig.COMMAND, lambda: [self.put() for _ in range(400)])
+        consumer.kill()
+        for path in Path(self.folder).glob("backend.db*"):
+            path.unlink()
+        self.db.run(
+            "INSERT INTO inbox(consumer, id, content_hash, topic, payload,"
+            " received_ms) VALUES ('postbag', '1', zeroblob(32),"
+            " 'gw/postbag/do/resend', '{}', 1)")
+        self.start_consumer(self.mosquitto)
+        self.options = {**self.options, "bulk_rate": 50}
+        relay = self.start(rig.COMMAND)
+        rig.wait_for(lambda: len(self.received()) > 60, "the resend runs")
+        relay.kill()
+        self.assertLess(len(self.received()), 400)
+        self.options = {**RECEIPTS, **old_options}
+        self.take_over(self.old, self.put)
+        self.take_over(rig.COMMAND, self.put)
+        self.assertCountEqual(self.received(), self.expected)
+
+    def test_old_release_finishes_a_resend_with_its_old_file(self):
+        self.roll_back_during_resend()
+
+    def test_old_release_finishes_a_resend_with_the_new_file(self):
+        self.roll_back_during_resend(**self.options)
+
+    def test_old_release_reads_the_file_of_setup_remote(self):
+        ini = Path(self.folder, "remote.ini")
+        subprocess.run(
+            [rig.COMMAND, "setup", rig.nowhere(), "--offline", "--remote",
+             "--db", self.db_path, "--config", ini], check=True,
+            stdout=subprocess.DEVNULL)
+        done = subprocess.run(
+            [released.command(self.version), "relay", "--check", "--config",
+             ini], capture_output=True, text=True, check=False)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+
 class SmallDisk(Case):
     frees_spare_file = True
 

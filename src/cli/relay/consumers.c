@@ -20,6 +20,7 @@
 #include "postbag/transport.h"
 #include "relay/program.h"
 #include "relay/run_lock.h"
+#include "remote.h"
 
 enum { LOGGED_LINES = 8 };
 
@@ -339,7 +340,7 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
         const struct section *s = &c->sections[i];
         struct exec_handler *h = NULL;
 
-        if (s->type != SECTION_CONSUMER)
+        if (s->type != SECTION_CONSUMER || postbag__remote_is_section(s))
             continue;
         if (s->keys.consumer.exec != NULL) {
             h = add_handler(list, s, c->engine.db_path, name);

@@ -10,7 +10,7 @@ struct exec_handler;
 
 /* Add the consumers of `c` to an engine that has not started.  `name` is the
  * database's name.  `c` and `name` must stay valid until consumers_free.
- * Returns an exit code. */
+ * The section for the server's requests is left out.  Returns an exit code. */
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name);
 

@@ -28,6 +28,7 @@
 #include "ini/transports.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
+#include "remote.h"
 #include "run_dir.h"
 
 enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, HURRY_MS = 10 };
@@ -350,6 +351,19 @@ static int wait_because(struct served *d, const char *reason)
     return CLI_LOCKED;
 }
 
+static int subscribe_remote(struct served *d, const struct postbag_config *c)
+{
+    for (int i = 0; i < d->config.section_count; i++) {
+        const struct section *s = &d->config.sections[i];
+
+        if (postbag__remote_is_section(s) &&
+            postbag__remote_subscribe(&d->remote, d->postbag, c, s) != 0)
+            return cli_error(CLI_ERROR, "%s:%d: cannot use [consumer postbag]",
+                d->config.path, s->line);
+    }
+    return CLI_OK;
+}
+
 /* Open the engine, but do not start it. */
 static int open_engine(struct served *d)
 {
@@ -397,7 +411,7 @@ static int open_engine(struct served *d)
     if (err == POSTBAG_EIO && (why.cause & 0xff) == SQLITE_READONLY &&
         !d->args->once)
         return wait_because(d, why.text);
-    return err == POSTBAG_OK ? CLI_OK
+    return err == POSTBAG_OK ? subscribe_remote(d, &c)
                              : config_fail(&d->config, c.db_path, &why);
 }
 
@@ -425,6 +439,8 @@ static void close_engine(struct served *d)
     postbag_admin_close(d->admin);
     postbag_close(d->postbag);
     consumers_free(&d->handlers);
+    free(d->remote);
+    d->remote = NULL;
     d->admin = NULL;
     d->postbag = NULL;
 }

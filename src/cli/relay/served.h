@@ -32,6 +32,7 @@ struct served {
      * delay of start_jitter_ms. */
     int has_run;
     struct exec_handler *handlers;
+    struct remote *remote; /* NULL unless the file enables requests */
     /* Forwards messages for the [forward] sections.  It is kept while the engine
      * restarts. */
     struct bridge *bridge;

@@ -22,6 +22,14 @@ static const char cost_of_mqtt_311[] =
     "If the broker has no MQTT 5, give postbag-backend run --mqtt-version "
     "3.1.1.";
 
+static const char cost_of_remote[] =
+    "\nWhoever may publish to the device's topics can now resend, requeue and\n"
+    "discard its messages. keep_s keeps delivered ones for 2 days, which must\n"
+    "exceed the age of your server's backups. It has these costs:\n"
+    "- Disk beyond max_bytes: about 4 MB for 100 bytes every 10 s.\n"
+    "- Flash writes: about 2 kB more for each message, less in bursts.\n"
+    "- Traffic: a full resend of those messages takes about 6 MB.";
+
 static int is_plain(const char *text)
 {
     return text[strspn(text, UNIT_CHARACTERS "/")] == '\0';
@@ -247,6 +255,8 @@ void advice_all(const struct plan *p)
             "remove the # before the three\nreceipt options in %s, and restart "
             "the relay.\n",
             p->config);
+    if (p->is_remote)
+        (void)puts(cost_of_remote);
     advice_acl(p);
     advise_of_start(p);
 }

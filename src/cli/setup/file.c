@@ -225,12 +225,12 @@ static void put_postbag_section(FILE *to, const struct plan *p)
     (void)fputs(off, to);
     put_topic(to, p, "receipt_topics", "#");
     (void)fprintf(to, "%sreceipt_s = %s\n", off, p->is_metered ? "10m" : "1m");
-    (void)fputs(
-        "\n# To replay messages after a restore of your server, keep them for "
+    (void)fprintf(to,
+        "\n# To resend messages after a restore of your server, keep them for "
         "longer than\n"
         "# the age of its backups.  This takes disk space.\n"
-        "# keep_s = 2d\n",
-        to);
+        "%skeep_s = 2d\n",
+        p->is_remote ? "" : "# ");
 }
 
 static void put_mqtt_section(FILE *to, const struct plan *p)
@@ -279,6 +279,14 @@ static void put_file(FILE *to, const struct plan *p)
                 "# Replies overtake a backlog.\n"
                 "reply_priority = 1\n",
         to);
+    if (!p->is_remote)
+        return;
+    (void)fputs("\n# Postbag answers the server's resend, inspect, requeue, "
+                "discard and dismiss.\n"
+                "[consumer postbag]\n",
+        to);
+    put_topic(to, p, "filter", "postbag/do/+");
+    (void)fputs("identity = id\nreply_priority = 1\n", to);
 }
 
 /* ---- the draft ---------------------------------------------------------- */

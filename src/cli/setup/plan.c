@@ -280,7 +280,8 @@ int plan_make(struct plan *p, const struct args *args)
     p->url = args->words[0];
     p->init = find_init();
     p->is_metered = args->metered;
-    p->has_receipts = args->receipts;
+    p->has_receipts = args->receipts || args->remote;
+    p->is_remote = args->remote;
     p->is_mqtt_311 =
         args->mqtt_version != NULL && strcmp(args->mqtt_version, "3.1.1") == 0;
     if (code == CLI_OK)

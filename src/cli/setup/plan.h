@@ -45,7 +45,7 @@ struct plan {
         gid_t gid;
     } owner;
     enum init init;
-    int is_fleet, is_metered, has_receipts;
+    int is_fleet, is_metered, has_receipts, is_remote;
     /* Where a fleet's devices get their names. */
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;

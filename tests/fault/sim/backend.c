@@ -98,6 +98,29 @@ static void commit(struct world *w, const struct queued *q)
     w->model.messages[q->message].is_consumed = 1;
 }
 
+void backend_restore(struct world *w)
+{
+    sqlite3_stmt *s = NULL;
+
+    (void)sqlite3_prepare_v2(
+        w->seen.db, "SELECT seq FROM outbox WHERE seq >= ?1", -1, &s, NULL);
+    (void)sqlite3_bind_int64(
+        s, 1, rng_below(&w->rng, (uint32_t)w->model.message_count / 2 + 1));
+    while (sqlite3_step(s) == SQLITE_ROW) {
+        int64_t seq = sqlite3_column_int64(s, 0);
+        struct message *m = model_at(w, seq);
+
+        if (m == NULL)
+            continue;
+        w->backend.got[seq] = 0;
+        if (m->is_consumed && m->seq == seq) {
+            m->is_consumed = 0;
+            count_event(w, RESTORED);
+        }
+    }
+    (void)sqlite3_finalize(s);
+}
+
 static void send_answer(struct world *w, const char *text, size_t len)
 {
     const struct postbag_frame f = {

@@ -45,6 +45,9 @@ struct backend {
  * message, or NULL if the packet is a request for a receipt. */
 void backend_accept(
     struct world *w, const struct postbag_frame *f, const struct message *m);
+/* Makes the back end forget the messages from a random seq on. It spares those that
+ * the gateway has purged, since nothing can bring them back. */
+void backend_restore(struct world *w);
 void backend_step(struct world *w);
 /* Returns the time of the next event, or INT64_MAX if there is none. */
 int64_t backend_next_us(const struct world *w);

@@ -361,7 +361,9 @@ static void act(struct world *w)
     uint32_t what = rng_below(&w->rng, 100);
     struct process *p = some_process(w);
 
-    if (what < 40 && p != NULL)
+    if (w->p.restores != 0 && rng_chance(&w->rng, w->p.restores))
+        operator_restore(w);
+    else if (what < 40 && p != NULL)
         firmware_step(p);
     else if (what < 41 && w->p.has_operator)
         operator_step(w);

@@ -236,6 +236,9 @@ void S8_lease(struct world *w)
     const struct observer *previous = &w->before;
     struct process *p = who_took_over(w);
 
+    /* A resend raises the epoch without a new owner. */
+    if (w->resent_step == w->steps && !now->has_owner)
+        return;
     if (now->epoch > previous->epoch && p != NULL) {
         if (!may_take_over(w, p) && !w->was_nested)
             violation(w, "S8_lease",

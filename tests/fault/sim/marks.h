@@ -104,7 +104,8 @@
     X(DENIED_BY_DISCONNECT, "the ACL denied a packet with a DISCONNECT") \
     X(DENIED_AS_INVALID, "the ACL denied a packet with reason code 0x90") \
     X(DENIED_SILENTLY, "the ACL denied a packet by closing the connection") \
-    X(GAVE_WAY, "a held message was dropped beyond its share of the disk")
+    X(GAVE_WAY, "a held message was dropped beyond its share of the disk") \
+    X(RESTORED, "the back end lost a message that it had committed")
 
 enum sim_event {
 #define SIM_EVENT_FAULT(name, rate, text) name,

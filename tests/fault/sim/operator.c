@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* A simulated operator, who requeues or discards messages and requeues
- * commands. */
+/* A simulated operator, who requeues or discards messages, requeues commands
+ * and restores the back end. */
 #include <string.h>
 
 #include "memdisk.h"
 #include "postbag/admin.h"
+#include "postbag/inbox.h"
 #include "world.h"
 
 static struct postbag_admin *open_admin(struct world *w)
@@ -109,4 +110,36 @@ void operator_requeue_all(struct world *w)
     care_for_commands(w, admin);
     postbag_admin_close(admin);
     port_changed(w, NULL);
+}
+
+static int ask_for_resend(struct world *w)
+{
+    static char reply[POSTBAG_ANSWER_SIZE];
+    const struct postbag_command request = {.struct_size = sizeof(request),
+        .consumer = "postbag",
+        .topic = "postbag/do/resend",
+        .payload = "{}",
+        .payload_len = 2};
+    struct postbag_admin *admin = open_admin(w);
+
+    if (admin == NULL)
+        return 0;
+    int err = postbag_admin_answer(admin, NULL, &request, reply);
+    postbag_admin_close(admin);
+    port_changed(w, NULL);
+    trace_line(w, "operator asks for a resend: %d %s", err, reply);
+    if (err != POSTBAG_OK || strstr(reply, "error") != NULL)
+        return 0;
+    /* The request has ended the lease, so any relay may acquire it. */
+    w->owner = NULL;
+    w->resent_step = w->steps;
+    w->disruptions++;
+    return 1;
+}
+
+/* A real request is repeated until it succeeds. Here, the restore waits for that. */
+void operator_restore(struct world *w)
+{
+    if (w->seen.db != NULL && (w->p.omits_resend || ask_for_resend(w)))
+        backend_restore(w);
 }

@@ -97,5 +97,6 @@ void firmware_forget(struct process *p);
 /* Performs one random action of an operator, through the admin API. */
 void operator_step(struct world *w);
 void operator_requeue_all(struct world *w);
+void operator_restore(struct world *w);
 
 #endif

@@ -29,6 +29,35 @@ static void tune_liar(struct params *p, struct rng *l)
     p->consumer_confirms_missing = 1;
 }
 
+static void tune_restores(struct params *p, struct rng *l)
+{
+    static const uint32_t keep_s[] = {2, 30, 3600};
+
+    tune_receipts(p, l);
+    p->loses = rng_chance(l, 500) ? 1 : p->loses;
+    p->restores = 1 + rng_below(l, 6);
+    p->config.keep_s = keep_s[rng_below(l, 3)];
+}
+
+static void tune_restores_alone(struct params *p, struct rng *l)
+{
+    tune_restores(p, l);
+    p->omits_resend = 1;
+}
+
+PLAIN_CASE(test_resend_recovers_what_a_restored_back_end_lacks)
+{
+    const struct tally all = trials_run(&(struct trials){.test = __func__,
+        .row = "R_sim",
+        .tune = tune_restores,
+        .first_seed = 310000,
+        .episodes = 12,
+        .marks = {RESTORED, SIM_EVENTS}});
+
+    if (all.episodes > 1)
+        assert_true(all.count[KILL] > 0 && all.count[PURGED] > 0);
+}
+
 PLAIN_CASE(test_receipts_recover_what_the_broker_loses)
 {
     trials_run(&(struct trials){.test = __func__,
@@ -56,6 +85,11 @@ PLAIN_CASE(test_lossy_broker_loses_messages_without_receipts)
 PLAIN_CASE(test_messages_are_lost_if_the_back_end_sends_false_receipts)
 {
     assert_loss_is_noticed(tune_liar);
+}
+
+PLAIN_CASE(test_restored_back_end_loses_messages_without_a_resend)
+{
+    assert_loss_is_noticed(tune_restores_alone);
 }
 
 int main(int argc, char **argv)

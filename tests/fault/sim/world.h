@@ -53,6 +53,10 @@ struct params {
     /* If set, the back end is faulty: it even confirms messages that it has not
      * received. */
     int consumer_confirms_missing;
+    /* In how many steps of 1000 the back end is restored from an old backup. The
+     * operator then asks for a resend, unless omits_resend is set. */
+    unsigned restores;
+    int omits_resend;
     /* If set, the option single_connection is never switched on. */
     int has_two_connections;
     int has_all_denials; /* the broker may deny in any mode of acl.h */
@@ -121,6 +125,7 @@ struct world {
     /* The process that acquired the lease in this step while it preempted
      * another process, or NULL. S8_lease uses it to identify the new owner. */
     struct process *nested_owner;
+    uint64_t resent_step; /* the step of the last request for a resend */
     /* Counts crashes, takeovers and other events that justify sending a message
      * again. A check compares it with its value at the message's last send. */
     uint64_t disruptions;

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: MIT */
+/* Carries out the server's requests, whose format is in docs/wire-format.md.  A
+ * request runs again if the process dies before its reply is stored, so each
+ * operation is safe to repeat. */
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/resend_store.h"
+#include "base/error.h"
+#include "base/lesser.h"
+#include "inbox/arguments.h"
+#include "postbag/inbox.h"
+#include "schema/meta_keys.h"
+
+enum { MOST_LISTED = 10 };
+
+struct request {
+    struct postbag_admin *admin;
+    struct dest dest;
+    const char *consumer;
+    /* The operation's one argument, as a number and as text; 0 and "" if absent. */
+    int64_t number;
+    char text[48];
+    char *reply;
+    size_t size; /* the most bytes of the reply, with its NUL */
+};
+
+/* ---- replies ---- */
+
+/* Takes the reply from a query that has returned `err`, and finishes the query. */
+static int take_reply(struct request *r, struct stmt *s, int err)
+{
+    const char *text = err == POSTBAG_OK ? postbag__col_string(s, 0) : "";
+
+    if ((size_t)snprintf(r->reply, r->size, "%s", text) >= r->size)
+        err = postbag__fail(&r->dest.db->fault, POSTBAG_ETOOBIG,
+            "the reply exceeds max_payload");
+    postbag__finish(s);
+    return err;
+}
+
+static int reply_count(struct request *r, const char *name, int64_t n, int err)
+{
+    (void)snprintf(r->reply, r->size, "{\"%s\":%lld}", name, (long long)n);
+    return err;
+}
+
+/* ---- inspect ---- */
+
+/* These give a JSON array of the first ?2 rows. */
+#define LIST(members, rows) \
+    "json((SELECT json_group_array(json(entry)) FROM (SELECT" \
+    " json_object(" members ") entry FROM " rows " LIMIT ?2)))"
+#define DETAILS \
+    " 'topic', substr(topic, 1, 200), 'state', state," \
+    " 'reason', substr(error, 1, 200), 'attempts', attempts, 'time_ms',"
+#define MESSAGES(which) \
+    LIST("'id', lower(printf('%.8s-%.4s-%.4s-%.4s-%s', hex(id)," \
+         " substr(hex(id), 9), substr(hex(id), 13), substr(hex(id), 17)," \
+         " substr(hex(id), 21)))," DETAILS " created_ms", \
+        "outbox_held WHERE dest = ?1 AND " which)
+#define COMMANDS(which) \
+    LIST("'id', substr(iif(typeof(id) = 'blob', lower(hex(id)), id), 1, " \
+         "64)," DETAILS " received_ms", \
+        which)
+/* The requests themselves, whose consumer is ?3, are left out. */
+#define DEAD "inbox WHERE state = 'dead' AND consumer <> ?3"
+#define DUE "inbox WHERE state IN ('due', 'deferred') AND consumer <> ?3"
+
+static int describe(struct request *r, const struct postbag_status *n, int most)
+{
+    struct stmt s;
+    /* clang-format off */
+    int err = SQL_GET_ROW(r->dest.db, &s,
+        "SELECT json_object('counts', json_object('pending', ?4, 'held', ?5,"
+        "  'dead', ?6, 'dropped', ?7, 'unconfirmed', ?8,"
+        "  'due_commands', (SELECT count(*) FROM " DUE "),"
+        "  'dead_commands', (SELECT count(*) FROM " DEAD ")),"
+        " 'dead', " MESSAGES("state = 'dead' ORDER BY seq DESC") ","
+        " 'blocked', " MESSAGES("state IN ('retry', 'suspect')"
+            " AND error NOT NULL ORDER BY state DESC, attempts DESC, seq") ","
+        " 'dead_commands', " COMMANDS(DEAD " ORDER BY arrival DESC") ","
+        " 'due_commands', " COMMANDS(DUE " ORDER BY +arrival") ","
+        " 'losses', " LIST(
+            "'reason', reason, 'messages', sum(n), 'time_ms', max(at_ms)",
+            "outbox_lost WHERE dest = ?1 AND n > 0 GROUP BY reason") ")",
+        SQL_TEXT(r->dest.name), SQL_INT(most), SQL_TEXT(r->consumer),
+        SQL_INT(n->pending), SQL_INT(n->held), SQL_INT(n->dead),
+        SQL_INT(n->dropped), SQL_INT(n->unconfirmed));
+    /* clang-format on */
+
+    return take_reply(r, &s, err);
+}
+
+static int inspect(struct request *r)
+{
+    struct postbag_status status = {.struct_size = sizeof(status)};
+    int64_t max_payload = 0;
+    int err = postbag_admin_status(r->admin, r->dest.name, &status);
+
+    if (err == POSTBAG_OK)
+        err = SQL_GET(r->dest.db,
+            "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
+            SQL_TO(&max_payload));
+    if (err != POSTBAG_OK)
+        return err;
+    r->size =
+        (size_t)lesser(POSTBAG_ANSWER_SIZE - 1, greater(max_payload, 0)) + 1;
+    for (int most = MOST_LISTED;; most /= 2) {
+        err = describe(r, &status, most);
+        if (err != POSTBAG_ETOOBIG || most == 0)
+            return err;
+    }
+}
+
+/* ---- changes ---- */
+
+static int requeue(struct request *r)
+{
+    int64_t count = 0;
+    int err = postbag_admin_requeue(r->admin, r->dest.name, 0, NULL, &count);
+
+    return reply_count(r, "requeued", count, err);
+}
+
+/* A message is named by its id, because a restored gateway reuses a seq. */
+static int discard(struct request *r)
+{
+    struct postbag_id id;
+
+    if (postbag_id_parse(&id, r->text) != POSTBAG_OK)
+        return postbag__fail(&r->dest.db->fault, POSTBAG_EINVAL,
+            "discard needs a message's id, as inspect shows it");
+    int err = postbag_admin_discard(r->admin, r->dest.name, 0, &id);
+    return reply_count(r, "discarded", err == POSTBAG_OK,
+        err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err);
+}
+
+static int dismiss(struct request *r)
+{
+    int64_t count = 0;
+    int err = postbag_admin_inbox_discard(r->admin, NULL, &count);
+
+    return reply_count(r, "dismissed", count, err);
+}
+
+static int resend(struct request *r)
+{
+    struct postbag_status status = {.struct_size = sizeof(status)};
+    struct stmt s;
+    int err = postbag__resend(&r->dest, r->number);
+
+    if (err == POSTBAG_OK)
+        err = postbag_admin_status(r->admin, r->dest.name, &status);
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_GET_ROW(r->dest.db, &s,
+        "SELECT json_object('messages', ?2, 'oldest_ms', (SELECT min(at_ms)"
+        "  FROM outbox_acks WHERE dest = ?1 AND at_ms >= ?3), 'purged',"
+        " json(iif((SELECT min(seq) FROM outbox) > first_seq, 'true', "
+        "'false')))"
+        " FROM outbox_dest WHERE name = ?1",
+        SQL_TEXT(r->dest.name), SQL_INT(status.unconfirmed),
+        SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
+    return take_reply(r, &s, err);
+}
+
+/* ---- choosing the operation ---- */
+
+static const struct operation {
+    const char *name;
+    int (*run)(struct request *r);
+    const char *argument, *type; /* its name and JSON type; NULL: it has none */
+} operations[] = {
+    {"inspect", inspect, NULL, NULL},
+    {"requeue", requeue, NULL, NULL},
+    {"discard", discard, "id", "text"},
+    {"dismiss", dismiss, NULL, NULL},
+    {"resend", resend, "since_ms", "integer"},
+};
+
+/* An unknown argument is refused, since it may be meant to narrow the request. */
+static int run(struct request *r, const struct operation *o, const char *json)
+{
+    struct stmt s;
+    int found = SQL_SELECT(r->dest.db, &s,
+        "SELECT * FROM (SELECT max(value), count(*) n,"
+        " total(key = ?2 AND type = ?3) known FROM json_each(?1))"
+        " WHERE json_type(?1) = 'object' AND n = known AND n <= 1",
+        SQL_TEXT(json), SQL_TEXT(o->argument), SQL_TEXT(o->type));
+
+    if (found == 1) {
+        r->number = postbag__col_i64(&s, 0);
+        (void)snprintf(
+            r->text, sizeof(r->text), "%s", postbag__col_string(&s, 0));
+    }
+    postbag__finish(&s);
+    if (found == 0)
+        return postbag__fail(&r->dest.db->fault, POSTBAG_EINVAL,
+            "%s does not take these arguments", o->name);
+    return found == 1 ? o->run(r) : found;
+}
+
+static int choose(struct request *r, const char *topic, const char *json)
+{
+    const char *slash = strrchr(topic, '/');
+
+    for (size_t i = 0; i < sizeof(operations) / sizeof(*operations); i++)
+        if (slash != NULL && strcmp(slash + 1, operations[i].name) == 0)
+            return run(r, &operations[i], json);
+    return postbag__fail(&r->dest.db->fault, POSTBAG_EINVAL,
+        "this gateway's release does not know the request");
+}
+
+int postbag_admin_answer(struct postbag_admin *a, const char *dest,
+    const struct postbag_command *request, char reply[POSTBAG_ANSWER_SIZE])
+{
+    struct request r = {.admin = a,
+        .dest = {.db = &a->db, .name = postbag__admin_dest(dest)},
+        .consumer = request->consumer,
+        .reply = reply,
+        .size = POSTBAG_ANSWER_SIZE};
+    struct arena json = {0};
+    struct stmt s;
+    int err = postbag__admin_writable(a);
+
+    reply[0] = '\0';
+    if (err == POSTBAG_OK)
+        err = postbag__arguments_read(&a->db, request, &json);
+    if (err == POSTBAG_OK)
+        err = choose(&r, request->topic, json.bytes);
+    postbag__arena_free(&json);
+    if (err != POSTBAG_EINVAL && err != POSTBAG_ESTATE &&
+        err != POSTBAG_ETOOBIG)
+        return err;
+    err = SQL_GET_ROW(&a->db, &s, "SELECT json_object('error', ?1)",
+        SQL_TEXT(a->db.fault.text));
+    return take_reply(&r, &s, err);
+}

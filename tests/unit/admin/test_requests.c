@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests the server's requests beside a relay, with a mock back end. */
+#include "mock_consumer.h"
+#include "postbag/admin.h"
+#include "postbag/inbox.h"
+
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
+enum { WINDOW = 20, PAYLOAD_FORMAT_INVALID = 0x99, NOT_AUTHORIZED = 0x87 };
+
+static char reply[POSTBAG_ANSWER_SIZE];
+
+static const char *ask(struct bench *b, const char *name, const char *json)
+{
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = b->w.t.path,
+        .port = b->r.options.port,
+        .writable = 1};
+    char topic[64];
+    const struct postbag_command request = {.struct_size = sizeof(request),
+        .consumer = "postbag",
+        .topic = topic,
+        .payload = json,
+        .payload_len = strlen(json)};
+    struct postbag_admin *a;
+
+    (void)snprintf(topic, sizeof(topic), "gw/a/postbag/do/%s", name);
+    assert_ok(postbag_admin_open(&a, &config, NULL));
+    assert_ok(postbag_admin_answer(a, NULL, &request, reply));
+    postbag_admin_close(a);
+    return reply;
+}
+
+/* Returns a member of the last reply as text, or "" if it is missing. */
+static const char *member(const char *path)
+{
+    char *sql = sqlite3_mprintf(
+        "CREATE TABLE IF NOT EXISTS reply(id INTEGER PRIMARY KEY, json);"
+        "REPLACE INTO reply VALUES (1, %Q)",
+        reply);
+
+    assert_int_equal(sqlite3_exec(consumer.db, sql, NULL, NULL, NULL), 0);
+    sqlite3_free(sql);
+    return sql_text(consumer.db,
+        "SELECT ifnull(json_extract(json, '$.%s'), '') FROM reply", path);
+}
+
+static struct relay *start(struct bench *b)
+{
+    b->r.options.keep_s = 3600;
+    b->r.options.receipt_window = WINDOW;
+    return bench_up(b);
+}
+
+static void deliver(struct bench *b, const char *prefix, int count)
+{
+    relay_put(&b->r, prefix, count);
+    serve_s(&b->r, 20);
+}
+
+static void restore_empty_server(void)
+{
+    sql_run(consumer.db, "DELETE FROM wire");
+}
+
+static int64_t distinct_topics(void)
+{
+    return count_of("(SELECT DISTINCT topic FROM got)");
+}
+
+static void resend_since(struct bench *b, int64_t since_ms)
+{
+    char json[64];
+
+    (void)snprintf(
+        json, sizeof(json), "{\"since_ms\":%lld}", (long long)since_ms);
+    restore_empty_server();
+    ask(b, "resend", json);
+    serve_s(&b->r, 120);
+}
+
+static int64_t wall_ms(const struct bench *b)
+{
+    return b->r.options.port->wall_ms(b->r.options.port->ctx);
+}
+
+static void refuse(struct bench *b, int reason, int count)
+{
+    b->r.out->refuse_topic = "bad";
+    b->r.out->refuse_reason = reason;
+    for (int i = 0; i < count; i++)
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload) VALUES ('bad', 'secret')");
+    deliver(b, "good", 1);
+}
+
+static void add_command(struct bench *b, const char *to, const char *state)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO inbox(consumer, id, content_hash, topic, payload, state,"
+        " error, received_ms) VALUES ('%s', randomblob(4), zeroblob(32),"
+        " 'cmd/\"x\"', 'secret', '%s', 'it''s' || char(10), 7)",
+        to, state);
+}
+
+/* ---- resend ---- */
+
+CASE(test_idle_relay_resends_what_the_server_lacks_and_reports_no_crash)
+{
+    b->r.options.lease_ms = 600000;
+    struct relay *r = start(b);
+
+    deliver(b, "old", 30);
+    deliver(b, "new", 70);
+    sql_run(consumer.db, "DELETE FROM wire WHERE topic GLOB 'new*'");
+    ask(b, "resend", "{}");
+    assert_string_equal(member("messages"), "100");
+    assert_string_equal(member("purged"), "0");
+    assert_in_range(strtoll(member("oldest_ms"), NULL, 10), wall_ms(b) - 40000,
+        wall_ms(b) - 30000);
+    serve_s(r, 120);
+    assert_int_equal(distinct_topics(), 100);
+    assert_int_equal(count_of("got"), 100);
+    assert_int_equal(r->e.shared.meter.takeovers, 0);
+    assert_null(strstr(r->log, "another relay"));
+    ask(b, "inspect", "{}");
+    assert_string_equal(member("counts.unconfirmed"), "0");
+}
+
+CASE(test_resend_takes_back_receipts_that_the_relay_has_not_saved)
+{
+    b->r.options.ack_delay_ms = 60000;
+    start(b);
+    deliver(b, "t", 5);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT max(acked) FROM outbox_cursor"), 0);
+    resend_since(b, 0);
+    assert_int_equal(distinct_topics(), 5);
+}
+
+CASE(test_resend_outlasts_a_kill_and_keep_s)
+{
+    start(b);
+    deliver(b, "t", 300);
+    serve_s(&b->r, 60);
+    restore_empty_server();
+    ask(b, "resend", "{}");
+    relay_kill(&b->r);
+    next_relay(b)->options.keep_s = 1;
+    consumer.is_unresponsive = 1;
+    serve_s(bench_up(b), 60);
+    consumer.is_unresponsive = 0;
+    serve_s(&b->r, 120);
+    assert_int_equal(distinct_topics(), 300);
+    ask(b, "resend", "{}");
+    assert_string_equal(member("purged"), "1");
+}
+
+CASE(test_long_resend_is_not_much_slower_than_the_first_delivery)
+{
+    b->r.options.keep_s = 3600;
+    bench_up(b);
+    deliver(b, "t", 1500);
+    assert_int_equal(distinct_topics(), 1500);
+    restore_empty_server();
+    ask(b, "resend", "{}");
+    serve_s(&b->r, 20);
+    assert_int_equal(distinct_topics(), 1500);
+}
+
+CASE(test_since_leaves_out_all_but_a_window_of_the_earlier_messages)
+{
+    start(b);
+    deliver(b, "old", 60);
+    int64_t backup_ms = wall_ms(b);
+    deliver(b, "new", 5);
+    resend_since(b, backup_ms);
+    assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 5);
+    assert_int_equal(count_of("got WHERE topic GLOB 'old*'"), WINDOW);
+}
+
+CASE(test_since_includes_an_old_message_that_was_delivered_late)
+{
+    start(b);
+    refuse(b, PAYLOAD_FORMAT_INVALID, 1);
+    deliver(b, "old", 60);
+    int64_t backup_ms = wall_ms(b);
+    b->r.out->refuse_topic = NULL;
+    ask(b, "requeue", "{}");
+    serve_s(&b->r, 20);
+    resend_since(b, backup_ms);
+    assert_int_equal(count_of("got WHERE topic = 'bad'"), 1);
+}
+
+CASE(test_since_includes_what_was_delivered_without_a_clock)
+{
+    start(b);
+    deliver(b, "t", 60);
+    sql_run(b->w.t.app, "UPDATE outbox_acks SET at_ms = 1000");
+    resend_since(b, wall_ms(b));
+    assert_int_equal(distinct_topics(), 60);
+    assert_string_equal(member("oldest_ms"), "");
+}
+
+CASE(test_resend_without_receipts_is_refused)
+{
+    b->r.options.receipt_topic = NULL;
+    b->r.options.receipt_s = 0;
+    bench_up(b);
+    assert_non_null(strstr(ask(b, "resend", "{}"), "set receipt_topic"));
+    assert_int_equal(sql_get(b->w.t.app, "SELECT epoch FROM outbox_dest"), 1);
+}
+
+/* ---- dead and blocked messages ---- */
+
+CASE(test_dead_messages_are_listed_without_payloads_and_requeued)
+{
+    start(b);
+    refuse(b, PAYLOAD_FORMAT_INVALID, 12);
+    assert_null(strstr(ask(b, "inspect", "{}"), "secret"));
+    assert_string_equal(member("counts.dead"), "12");
+    assert_string_equal(member("dead[9].topic"), "bad");
+    assert_string_not_equal(member("dead[9].reason"), "");
+    assert_string_equal(member("dead[10]"), "");
+    b->r.out->refuse_topic = NULL;
+    restore_empty_server();
+    assert_string_equal(ask(b, "requeue", "{}"), "{\"requeued\":12}");
+    serve_s(&b->r, 20);
+    assert_int_equal(count_of("got WHERE topic = 'bad'"), 12);
+}
+
+CASE(test_discard_frees_a_key_and_a_resend_leaves_the_message_out)
+{
+    char json[64];
+
+    start(b)->out->refuse_topic = "bad";
+    b->r.out->refuse_reason = NOT_AUTHORIZED;
+    relay_put_key(&b->r, "bad", "k");
+    relay_put_key(&b->r, "behind", "k");
+    deliver(b, "other", 1);
+    assert_int_equal(count_of("got WHERE topic = 'behind'"), 0);
+    ask(b, "inspect", "{}");
+    (void)snprintf(
+        json, sizeof(json), "{\"id\":\"%s\"}", member("blocked[0].id"));
+    assert_string_equal(ask(b, "discard", json), "{\"discarded\":1}");
+    assert_string_equal(ask(b, "discard", json), "{\"discarded\":0}");
+    serve_s(&b->r, 20);
+    assert_int_equal(count_of("got WHERE topic = 'behind'"), 1);
+    ask(b, "inspect", "{}");
+    assert_string_equal(member("losses[0].reason"), "discarded");
+    resend_since(b, 0);
+    assert_int_equal(count_of("got WHERE topic <> 'bad'"), 2);
+    assert_int_equal(count_of("wire WHERE topic = 'bad'"), 0);
+}
+
+CASE(test_inspect_lists_fewer_entries_to_fit_max_payload)
+{
+    b->r.options.max_payload = 700;
+    start(b);
+    refuse(b, PAYLOAD_FORMAT_INVALID, 12);
+    assert_in_range(strlen(ask(b, "inspect", "{}")), 1, 700);
+    assert_string_equal(member("counts.dead"), "12");
+    assert_string_equal(member("dead[0].topic"), "bad");
+}
+
+CASE(test_dead_commands_are_listed_and_dismissed_while_due_ones_stay)
+{
+    add_command(b, "valve", "dead");
+    add_command(b, "valve", "due");
+    add_command(b, "postbag", "due");
+    assert_null(strstr(ask(b, "inspect", "{}"), "secret"));
+    assert_string_equal(member("dead_commands[0].topic"), "cmd/\"x\"");
+    assert_string_equal(member("dead_commands[0].reason"), "it's\n");
+    assert_string_equal(ask(b, "dismiss", "{}"), "{\"dismissed\":1}");
+    ask(b, "inspect", "{}");
+    assert_string_equal(member("counts.dead_commands"), "0");
+    assert_string_equal(member("counts.due_commands"), "1");
+}
+
+CASE(test_unknown_request_or_argument_is_refused_and_changes_nothing)
+{
+    static const char *const requests[][2] = {{"shell", "{}"}, {"", "{}"},
+        {"requeue", ""}, {"requeue", "[]"}, {"requeue", "null"},
+        {"requeue", "{\"topic\":\"a\"}"}, {"discard", "{}"},
+        {"discard", "{\"id\":1}"}, {"discard", "{\"id\":\"*\"}"},
+        {"resend", "{\"since_ms\":\"today\"}"},
+        {"resend", "{\"since_ms\":1,\"since_ms\":2}"}};
+
+    start(b);
+    refuse(b, PAYLOAD_FORMAT_INVALID, 1);
+    int64_t version = sql_get(b->w.t.app, "PRAGMA data_version");
+    for (size_t i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
+        ask(b, requests[i][0], requests[i][1]);
+        assert_string_not_equal(member("error"), "");
+    }
+    assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), version);
+}
+
+int main(void)
+{
+    return run_cases();
+}
