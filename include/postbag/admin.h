@@ -223,6 +223,12 @@ struct postbag_database {
     /** The age of the oldest due command; 0 if there is none. */
     int64_t oldest_due_age_ms;
     char oldest_due_consumer[72]; /**< that command's consumer, or "" */
+    /** The part of inbox_dead that are the back end's requests to the consumer
+        "postbag".  They need no action. */
+    int64_t inbox_dead_requests;
+    /** The other dead commands that need no action: they were rejected, and their
+        reply was queued. */
+    int64_t inbox_answered;
 };
 
 /**

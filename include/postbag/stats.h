@@ -245,7 +245,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
  * watch these values.  A value is reported as a warning once it reaches
  * `warning`, and as critical once it reaches `critical`.  A threshold of 0 is
  * turned off.  Ages are in seconds, `wal` is in bytes and `pressure` is per
- * mille.
+ * mille.  `certificate` is 1 during the client certificate's last 30 days or last
+ * quarter, whichever is shorter, and 2 once it has expired.
  */
 #define POSTBAG_FINDING_MAP(X) \
     X(database, 0, 1) \
@@ -263,7 +264,9 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(stalled, 0, 1) \
     X(lease, 1, 0) \
     X(age, 300, 3600) \
-    X(dead, 1, 100) X(paused, 1, 0) X(refused, 1, 0) X(unconfirmed, 300, 3600)
+    X(dead, 1, 100) \
+    X(paused, 1, 0) X(refused, 1, 0) X(unconfirmed, 300, 3600) \
+        X(certificate, 1, 2)
 
 /** The value of one row of #POSTBAG_PROBLEM_MAP. */
 struct postbag_problem {

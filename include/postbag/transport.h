@@ -328,6 +328,13 @@ struct postbag_transport_ops {
         to "".  Both are borrowed until the next call of any operation.  The
         engine uses them to explain refusals. */
     const char *(*names)(struct postbag_transport *t, const char **certified);
+    /** Store the notBefore and notAfter, in seconds since 1970, of the client
+        certificate that the next attempt would use.  Change neither if they are
+        unknown.  Called in any state, about once a minute from 30 days before
+        postbag_link::own_certificate_end_s.  Without this operation, the engine
+        warns for all of those days, and sees a renewal only when it reconnects. */
+    void (*validity)(
+        struct postbag_transport *t, int64_t *start_s, int64_t *end_s);
 };
 
 /** The first member of every implementation's own struct. */

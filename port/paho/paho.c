@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tls_validity.h"
 #include "workarounds/workarounds.h"
 
 #define EXITING "no connection: the process is exiting, and OpenSSL shuts down"
@@ -340,6 +341,9 @@ static const struct postbag_transport_ops ops = {
     .inspect = postbag__paho_inspect,
     .is_stranded = postbag__paho_is_stranded,
     .names = names,
+#ifdef POSTBAG_WITH_TLS
+    .validity = postbag__paho_validity,
+#endif
 };
 
 int postbag_paho_new(struct postbag_transport **out,

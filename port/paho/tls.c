@@ -160,7 +160,9 @@ static void on_done(SSL *ssl, struct tls *s)
     const unsigned char *alpn = NULL;
     unsigned alpn_len = 0;
     X509 *server = SSL_get1_peer_certificate(ssl);
-    int64_t end = server != NULL ? postbag__paho_tls_end_of(server) : 0;
+    int64_t end = server != NULL
+                      ? postbag__paho_tls_seconds(X509_get0_notAfter(server))
+                      : 0;
     X509_free(server);
     SSL_get0_alpn_selected(ssl, &alpn, &alpn_len);
     postbag__paho_tls_write_guard(ssl);

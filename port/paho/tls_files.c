@@ -18,13 +18,12 @@
 
 #include "text.h"
 #include "tls_state.h"
+#include "tls_validity.h"
 
-int64_t postbag__paho_tls_end_of(const X509 *certificate)
+int64_t postbag__paho_tls_seconds(const ASN1_TIME *date)
 {
     struct tm tm = {0};
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &tm) != 1)
-        return 0;
-    return (int64_t)timegm(&tm);
+    return ASN1_TIME_to_tm(date, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
 /* ---- reading PEM files --------------------------------------------------- */
@@ -250,8 +249,23 @@ static int load_chain(
     BIO_free(bio);
     postbag__paho_bytes_free(&file);
     if (err == POSTBAG_OK)
-        s->own_end_s = postbag__paho_tls_end_of(s->certificate);
+        s->own_end_s =
+            postbag__paho_tls_seconds(X509_get0_notAfter(s->certificate));
     return err;
+}
+
+void postbag__paho_validity(
+    struct postbag_transport *t, int64_t *start_s, int64_t *end_s)
+{
+    const char *path = postbag__paho_of(t)->config.cert_file;
+    struct tls s = {0};
+    if (path != NULL && load_chain(&s, path, NULL) == POSTBAG_OK) {
+        *start_s =
+            postbag__paho_tls_seconds(X509_get0_notBefore(s.certificate));
+        *end_s = s.own_end_s;
+    }
+    postbag__paho_tls_clear(&s);
+    ERR_clear_error();
 }
 
 /* Checks that the private key belongs to our certificate.  a->path is NULL if

@@ -135,8 +135,8 @@ void postbag__paho_tls_write_guard(SSL *ssl);
 int postbag__paho_tls_load(struct tls *out, const char *name,
     const struct postbag_paho_config *c, struct postbag_fault *why);
 void postbag__paho_tls_clear(struct tls *s);
-/* The certificate's expiry time, in seconds since 1970. */
-int64_t postbag__paho_tls_end_of(const X509 *certificate);
+/* Converts a certificate's date to seconds since 1970, or to 0 if it is invalid. */
+int64_t postbag__paho_tls_seconds(const ASN1_TIME *date);
 
 /* tls_name.c.  Copies the certificate's common name to `name`.  Returns NULL, or an
  * error text. */

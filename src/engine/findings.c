@@ -62,12 +62,13 @@ static int read_outbox(struct findings *f, const struct engine_context *ctx,
     return err;
 }
 
-/* Grades two findings: the number of dead commands, and the age of the oldest
+/* Grades two findings: the dead commands that need action, and the age of the oldest
  * due command.  If no command is due, the query returns 1 << 62 as the time of
  * arrival.  That time is in the future, so the age comes out as 0. */
 static int read_inbox(
     struct findings *f, struct db *db, const struct moment *now)
 {
+    struct postbag_database d = {0};
     struct stmt s;
     int err = SQL_SELECT(db, &s,
         "SELECT n, ifnull(received_ms, 1 << 62), boot, mono_ms"
@@ -77,9 +78,12 @@ static int read_inbox(
         " WHERE state IN ('due', 'deferred')) ORDER BY 1)");
 
     if (err == 1) {
-        postbag__findings_set(f, FINDING_inbox, postbag__col_i64(&s, 0));
+        d.inbox_dead = postbag__col_i64(&s, 0);
         postbag__findings_set(
             f, FINDING_command_age, postbag__row_age_ms(&s, 1, now) / 1000);
+        err = postbag__harmless_dead_read(db, &d);
+        postbag__findings_set(f, FINDING_inbox,
+            d.inbox_dead - d.inbox_dead_requests - d.inbox_answered);
     }
     postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;

@@ -7,6 +7,8 @@
 
 #include "base/lesser.h"
 #include "base/rfc3339.h"
+#include "query/finding_store.h"
+#include "query/status_store.h"
 
 /* REST_US is the minimum pause between health messages.  Each failure doubles the
  * pause, up to 43 minutes. */
@@ -19,9 +21,23 @@ enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
 
+/* Writes the member "refused_topic", if there is one, and returns its end. */
+static char *describe_refused(const struct engine_context *ctx, char *out)
+{
+    char topic[HEALTH_TOPIC_BYTES + 1];
+
+    postbag__refused_topic_read(
+        ctx->db, ctx->config->dest, topic, sizeof(topic));
+    for (const char *c = topic; *c != '\0'; c++)
+        out += snprintf(out, 24, "%s%s%c%s",
+            c == topic ? ",\"refused_topic\":\"" : "",
+            *c == '"' || *c == '\\' ? "\\" : "", *c, c[1] == '\0' ? "\"" : "");
+    return out;
+}
+
 /* Refreshes h->findings, writes the payload to h->text and returns its length.  If
  * the database cannot be read, the payload has the error in place of the counts.
- * None of the values needs JSON escaping. */
+ * Only the refused topic needs JSON escaping. */
 static size_t describe(
     struct health *h, int64_t now_us, struct postbag_stats *stats)
 {
@@ -36,6 +52,7 @@ static size_t describe(
     h->read_us = now_us + READ_US;
     postbag__rfc3339(now.wall_ms, at);
     int err = postbag__findings_read(&h->findings, h->ctx, &now, &status);
+    h->backlog = status.pending + status.unconfirmed;
     if (status.receipts)
         (void)snprintf(unconfirmed, sizeof(unconfirmed),
             ",\"unconfirmed\":%lld", (long long)status.unconfirmed);
@@ -52,6 +69,7 @@ static size_t describe(
             unconfirmed);
     (void)snprintf(h->text, HEALTH_BASE_BYTES,
         "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
+        "\"release\":\"" POSTBAG_VERSION "\","
         "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
         "\"dead\":%lld,%s%s",
         h->ctx->config->dest, at,
@@ -60,9 +78,51 @@ static size_t describe(
         (long long)s.dead, ledger, s.bulk_waits ? ",\"bulk_waits\":true" : "");
     char *end = postbag__findings_describe(
         &h->findings, stats, h->text + strlen(h->text));
+    if (s.held > 0)
+        end = describe_refused(h->ctx, end);
     *end++ = '}';
     *end = '\0';
     return (size_t)(end - h->text);
+}
+
+/* ---- one more message after a drain ---- */
+
+/* Decides whether the backlog that was just reported is watched until it drains.
+ * In a steady flow, most reports show a few messages, and following each would
+ * double the cost.  So the backlog must exceed twice the usual one.  h->usual is the
+ * recent peak in sixteenths.  It fades with each report, and take_news resets it. */
+static void watch_backlog(struct health *h)
+{
+    int64_t n = lesser(greater(h->backlog, 0), INT32_MAX);
+
+    h->watched = 8 * n > h->usual ? n : lesser(h->watched, n);
+    h->usual = greater(16 * n, h->usual * 15 / 16);
+}
+
+/* Returns when to read the backlog.  It drains only by commits, so a relay that
+ * waits does not wake up for this. */
+static int64_t backlog_us(const struct health *h)
+{
+    return h->watched > 0 && h->commits != h->ctx->db->commits ? h->backlog_us
+                                                               : INT64_MAX;
+}
+
+/* New messages may keep the backlog above 0.  So it has also drained if it is below
+ * a quarter of the reported one, and has stopped falling. */
+static int has_drained(struct health *h, int64_t now_us)
+{
+    struct moment now =
+        postbag__moment_at(h->ctx->port, h->ctx->lease->boot, now_us);
+    struct postbag_status s = {0};
+    int64_t before = h->backlog;
+    int err = postbag__status_read(h->ctx->db, h->ctx->config->dest, &now, &s);
+
+    h->commits = h->ctx->db->commits;
+    h->backlog_us = now_us + REST_US;
+    h->backlog = s.pending + s.unconfirmed;
+    return err == POSTBAG_OK &&
+           (h->backlog == 0 ||
+               (h->backlog >= before && h->backlog < h->watched / 4));
 }
 
 /* ---- one message ---- */
@@ -97,6 +157,7 @@ static void publish(struct health *h, int64_t now_us, size_t len)
     }
     h->answer_us = now_us + postbag__flow_ack_timeout_us(&h->sender->flow);
     h->sent = h->findings;
+    watch_backlog(h);
     h->behind = s.in_flight > 0 ? s.sends : 0;
     h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
 }
@@ -175,7 +236,7 @@ static void take_news(struct health *h, const char *stalled)
         news.has_held != was->has_held || news.dead != was->dead ||
         news.bulk_waits != was->bulk_waits ||
         strcmp(news.stalled, was->stalled) != 0)
-        h->due_us = 0;
+        h->due_us = h->usual = 0;
     h->reported = news;
     postbag__findings_set(&h->findings, FINDING_stalled, stalled[0] != '\0');
     postbag__findings_set(&h->findings, FINDING_paused, s.is_paused);
@@ -199,6 +260,10 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
     asked_us = postbag__sender_waits(h->sender).asked_us;
     postbag__findings_set(&h->findings, FINDING_unconfirmed,
         asked_us == 0 ? 0 : (now_us - asked_us) / 1000000);
+    postbag__findings_set(
+        &h->findings, FINDING_certificate, h->link->certificate);
+    if (now_us >= backlog_us(h) && has_drained(h, now_us))
+        h->due_us = 0;
     if (now_us >= h->read_us && now_us < next_us(h))
         (void)describe(h, now_us, &stats); /* to refresh h->findings */
     if (memcmp(&h->findings, &h->sent, sizeof(h->sent)) != 0)
@@ -231,6 +296,6 @@ int64_t postbag__health_deadline(const struct health *h)
     if (h->answer_us != 0)
         return h->answer_us;
     return is_on(h) && postbag__flow_has_room_aside(&h->sender->flow)
-               ? next_us(h)
+               ? lesser(next_us(h), backlog_us(h))
                : INT64_MAX;
 }

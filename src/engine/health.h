@@ -23,7 +23,8 @@
 
 #define HEALTH_WILL "{\"state\":\"offline\"}"
 
-enum { HEALTH_BASE_BYTES = 512 };
+/* HEALTH_BASE_BYTES has room for a topic in which every byte needs escaping. */
+enum { HEALTH_TOPIC_BYTES = 128, HEALTH_BASE_BYTES = 800 };
 
 /* If one of these values changes, a health message is sent without waiting for
  * health_interval_s. */
@@ -53,6 +54,13 @@ struct health {
     int64_t due_us;  /* when the next periodic health message is due */
     /* The end of the minimum pause between two health messages. */
     int64_t rest_us;
+    /* These count pending and unconfirmed messages: as last read, and as reported
+     * if another health message is to follow the drain.  For `usual`, see
+     * watch_backlog. */
+    int64_t backlog, watched, usual;
+    /* When the backlog may be read again, and db->commits when it was last read. */
+    int64_t backlog_us;
+    uint32_t commits;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
     /* The serial number of the last outbox send before the health message.  It is 0

@@ -67,7 +67,8 @@
     NUMBER(has_refused)    /* some pending messages were refused */ \
     /* If the device's name seems wrong, a text that says why; otherwise "". */ \
     TEXT(wrong_name, 256) \
-    NUMBER(probe_ms)       /* when a refused topic is probed next, or 0 */
+    NUMBER(probe_ms)       /* when a refused topic is probed next, or 0 */ \
+    NUMBER(own_certificate_start_s) /* notBefore; 0 if unknown or not needed yet */
 /* clang-format on */
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/backoff.h"
 #include "base/lesser.h"
 #include "base/utf8.h"
+#include "mqtt/link_certificate.h"
 
 enum {
     /* After a failure that quick retries cannot cure, such as a wrong password,
@@ -35,7 +36,7 @@ enum {
      * groups. */
     SETTLE_US = 250000,
     DAY_S = 86400,
-    WARN_DAYS = 30 /* warn this many days before a certificate expires */
+    CERTIFICATE_US = 60000000 /* how often our certificate is checked */
 };
 
 void postbag__link_init(struct link *l, const struct postbag_port *port,
@@ -408,20 +409,38 @@ static enum link_change take_lost(struct link *l, int64_t now_us)
     return LINK_WENT_DOWN;
 }
 
-static void log_certificate_expiry(
-    const struct link *l, const char *whose, int64_t end_s)
+/* Returns a certificate's state, and logs it if it differs from `before`. */
+static int judge_certificate(const struct link *l, const char *whose,
+    int64_t start_s, int64_t end_s, int before)
 {
-    int64_t left_s = end_s - l->port->wall_ms(l->port->ctx) / 1000;
+    int64_t now_s = l->port->wall_ms(l->port->ctx) / 1000;
+    int state = certificate_state(start_s, end_s, now_s);
+    long days = (long)((end_s - now_s) / DAY_S);
 
-    if (end_s == 0 || left_s > (int64_t)WARN_DAYS * DAY_S)
-        return;
-    if (left_s <= 0)
+    if (state != before && state == CERTIFICATE_EXPIRED)
         postbag__log(l->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
             "%s link: %s certificate has expired", l->options.name, whose);
-    else
+    if (state != before && state == CERTIFICATE_EXPIRING)
         postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "%s link: %s certificate expires in %ld days", l->options.name,
-            whose, (long)(left_s / DAY_S));
+            "%s link: %s certificate expires in %s%ld day%s", l->options.name,
+            whose, days == 0 ? "less than " : "", days == 0 ? 1 : days,
+            days > 1 ? "s" : "");
+    return state;
+}
+
+/* Near the end of our certificate, asks the transport for its dates again.  It may
+ * have been renewed while the connection stayed up. */
+static void check_certificate(struct link *l, int64_t now_us, int before)
+{
+    int64_t *end_s = &l->info.own_certificate_end_s;
+
+    if (certificate_state(0, *end_s, l->port->wall_ms(l->port->ctx) / 1000) &&
+        POSTBAG__TRANSPORT_HAS(l->transport->ops, validity))
+        l->transport->ops->validity(
+            l->transport, &l->certificate_start_s, end_s);
+    l->certificate =
+        judge_certificate(l, "our", l->certificate_start_s, *end_s, before);
+    l->certificate_us = now_us + CERTIFICATE_US;
 }
 
 static enum link_change take_up(struct link *l, int64_t now_us)
@@ -450,8 +469,9 @@ static enum link_change take_up(struct link *l, int64_t now_us)
         "%s link: connected (MQTT %s%s%s)", l->options.name,
         l->info.mqtt_version >= 5 ? "5" : "3.1.1",
         l->info.session_present ? ", session kept" : "", server);
-    log_certificate_expiry(l, "our", l->info.own_certificate_end_s);
-    log_certificate_expiry(l, "the broker's", l->info.server_certificate_end_s);
+    check_certificate(l, now_us, CERTIFICATE_OK);
+    (void)judge_certificate(
+        l, "the broker's", 0, l->info.server_certificate_end_s, CERTIFICATE_OK);
     notify(l, LINK_OPENED);
     return LINK_CAME_UP;
 }
@@ -720,6 +740,8 @@ enum link_change postbag__link_step(struct link *l, int64_t now_us)
     take_renewal(l, now_us);
     if (l->state == LINK_OFF)
         return LINK_SAME;
+    if (now_us >= l->certificate_us)
+        check_certificate(l, now_us, l->certificate);
     if (l->state != LINK_WAITING)
         return step_connection(l, now_us);
     follow_clock(l, now_us);

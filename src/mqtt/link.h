@@ -114,6 +114,9 @@ struct link {
     uint32_t connects, ends, refusals, timeouts;
     uint32_t renewals; /* reconnects that were asked for */
     struct postbag_link info;
+    /* Our certificate's notBefore or 0, and when to check the certificate next. */
+    int64_t certificate_start_s, certificate_us;
+    int certificate;           /* the last result of certificate_state */
     enum link_verdict verdict; /* how to react to the last failure */
     char error[280];           /* text of the last failure */
     int error_code;            /* code of the last failure, for the log */

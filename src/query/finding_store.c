@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/lesser.h"
+#include "base/utf8.h"
 #include "db/db.h"
 #include "disk/disk.h"
 #include "outbox/held_store.h"
@@ -95,4 +96,22 @@ int postbag__refused_read(
         "SELECT count(*) FROM (SELECT 1 FROM outbox_held WHERE dest = ?1"
         " AND +state = 'retry' AND " HELD_WAITS_AFTER_REFUSAL " LIMIT ?2)",
         SQL_TEXT(dest), SQL_INT(most), SQL_TO(&out->held_refused));
+}
+
+/* The conditions on priority and due_boot let the index skip the rows that have not
+ * been tried, such as requeued ones. */
+void postbag__refused_topic_read(
+    struct db *db, const char *dest, char *out, size_t size)
+{
+    struct stmt s;
+    int found = SQL_SELECT(db, &s,
+        "SELECT name FROM (SELECT substr(topic, 1, ?2) AS "
+        "name, " HELD_WAITS_AFTER_REFUSAL
+        " AS refused FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
+        " AND priority IN (0, 1, 2, 3) AND due_boot >= x'' LIMIT 200)"
+        " WHERE refused GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 1",
+        SQL_TEXT(dest), SQL_INT((int64_t)size));
+
+    postbag__printable(out, size, found == 1 ? postbag__col_string(&s, 0) : "");
+    postbag__finish(&s);
 }

@@ -20,5 +20,9 @@ POSTBAG_CHECK int postbag__dropped_tables_read(
  * broker refused them.  Counting stops at `most`. */
 POSTBAG_CHECK int postbag__refused_read(
     struct db *db, const char *dest, int64_t most, struct postbag_status *out);
+/* Writes to `out` the most frequent topic in a sample of the refused messages that
+ * are held, made printable.  It is "" if there is none, or after an error. */
+void postbag__refused_topic_read(
+    struct db *db, const char *dest, char *out, size_t size);
 
 #endif

@@ -24,6 +24,25 @@
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"
 
+#define IS_REQUEST "(consumer = 'postbag' AND topic GLOB '*/postbag/do/*')"
+#define COUNT_HARMLESS(answered) "SELECT sum" IS_REQUEST ", " answered DEAD
+
+/* A requeued command may die again without a reply.  Its time of death then differs
+ * from that in inbox_dead_reply. */
+int postbag__harmless_dead_read(struct db *db, struct postbag_database *out)
+{
+    if (out->inbox_dead == 0)
+        return POSTBAG_OK;
+    return SQL_GET(db,
+        postbag__has_column(db, "inbox_dead_reply", "status")
+            ? COUNT_HARMLESS(
+                  "sum(NOT " IS_REQUEST " AND processed_ms = (SELECT dead_ms"
+                  " FROM inbox_dead_reply r WHERE r.arrival = inbox.arrival"
+                  " AND status = 'rejected'))")
+            : COUNT_HARMLESS("0"),
+        SQL_TO(&out->inbox_dead_requests), SQL_TO(&out->inbox_answered));
+}
+
 static int read_inbox(struct db *db, struct postbag_database *out)
 {
     struct inbox_fill fill = {0};
@@ -43,7 +62,7 @@ static int read_inbox(struct db *db, struct postbag_database *out)
     out->inbox_max_rows = fill.max_rows;
     out->inbox_max_bytes = fill.max_bytes;
     out->inbox_forgotten = fill.forgotten;
-    return err;
+    return err == POSTBAG_OK ? postbag__harmless_dead_read(db, out) : err;
 }
 
 int postbag__kept_replies_read(

@@ -47,4 +47,8 @@ POSTBAG_CHECK int postbag__consumers_read(struct db *db,
 POSTBAG_CHECK int postbag__held_states_read(
     struct db *db, const char *dest, struct postbag_status *status);
 
+/* Fills inbox_dead_requests and inbox_answered.  out->inbox_dead must be set. */
+POSTBAG_CHECK int postbag__harmless_dead_read(
+    struct db *db, struct postbag_database *out);
+
 #endif

@@ -239,7 +239,7 @@ class Clock(rig.Case):
         self.set_clock("+0d")
         gateway.wait_err("outbound link: connected", seconds=SET_S)
         gateway.wait_err("the broker's certificate expires in ")
-        self.assertRegex(gateway.err(), "expires in [12] days")
+        self.assertRegex(gateway.err(), r"expires in (1 day|2 days)\b")
 
     def put_in_1970(self, uri, count, name):
         """By a gateway's writer; the moments before and after."""

@@ -254,3 +254,17 @@ tests:
           - exp_labels: {gateway: bad, severity: warning}
             exp_annotations:
               summary: The gateway is online, but its settings differ from the server's
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_backend_fleet_certificates_expiring{job="bad",instance="a"}'
+        values: 3x40
+      - series: 'postbag_backend_fleet_certificates_expiring{job="good",instance="a"}'
+        values: 3x30 0x10
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagGatewayCertificate
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: A gateway's certificate expires soon or has expired

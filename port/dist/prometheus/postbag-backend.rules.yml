@@ -112,3 +112,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The gateway reports a critical problem
+
+      - alert: PostbagGatewayCertificate
+        expr: max without (instance) (postbag_backend_fleet_certificates_expiring) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A gateway's certificate expires soon or has expired

@@ -98,6 +98,16 @@ tests:
         values: 5x40
       - series: 'postbag_inbox_commands{db="good",consumer="c",state="done"}'
         values: 5x40
+      - series: 'postbag_check_state{db="bad"}'
+        values: 1x40
+      - series: 'postbag_check_finding{db="bad",check="inbox"}'
+        values: 1x40
+      - series: 'postbag_inbox_commands{db="answered",consumer="c",state="dead"}'
+        values: 1x40
+      - series: 'postbag_check_state{db="answered"}'
+        values: 1x40
+      - series: 'postbag_check_finding{db="answered",check="wal"}'
+        values: 1x40
     alert_rule_test:
       - eval_time: 40m
         alertname: PostbagInboxQuarantine
@@ -245,3 +255,19 @@ tests:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
               summary: The relay is connected but not subscribed, so no commands arrive
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_check_finding{db="bad",dest="main",check="certificate"}'
+        values: 1x40
+      - series: 'postbag_check_finding{db="good",dest="main",check="certificate"}'
+        values: 1x30 stale
+      - series: 'postbag_check_finding{db="good",dest="main",check="paused"}'
+        values: 1x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagCertificate
+        exp_alerts:
+          - exp_labels: {db: bad, dest: main, severity: warning}
+            exp_annotations:
+              summary: The gateway's certificate expires soon or has expired

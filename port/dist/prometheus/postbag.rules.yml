@@ -54,9 +54,12 @@ groups:
         annotations:
           summary: Messages are dead and no longer retried; see postbag dead ls
 
+      # A rejection that was answered is dead too, but is no finding.
       - alert: PostbagInboxQuarantine
         expr: >-
           sum without (consumer, state) (postbag_inbox_commands{state="dead"}) > 0
+          unless (postbag_check_state
+          unless ignoring (check) postbag_check_finding{check="inbox"})
         labels: {severity: warning}
         annotations:
           summary: Commands are dead and no longer retried; see postbag inbox ls
@@ -121,3 +124,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The relay is connected but not subscribed, so no commands arrive
+
+      - alert: PostbagCertificate
+        expr: max without (check) (postbag_check_finding{check="certificate"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The gateway's certificate expires soon or has expired

@@ -21,6 +21,7 @@
 #include "cmd/cmd.h"
 #include "common/mark.h"
 #include "common/when.h"
+#include "mqtt/link_certificate.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
 #include "state/problems.h"
@@ -72,7 +73,7 @@ struct check {
     enum grade worst;
     /* Each check adds at most one finding.  This has room for all checks of the
      * database and of each destination. */
-    struct finding found[13 + (10 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[13 + (11 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -188,6 +189,8 @@ static void check_live(struct check *c, const struct report *r)
     int64_t inbound_down_s = now_s - l->inbound_down_ms / 1000;
     const char *why = l->jitter ? "waiting for the start jitter" : l->link;
     int64_t taken_s = now_s - l->stats.takeover_s;
+    int certificate = certificate_state(l->own_certificate_start_s,
+        l->own_certificate_end_s, when_wall_ms() / 1000);
 
     if (!l->stats.connected && down_s >= c->survey.args->offline_s)
         GRADE(c, connection, 1, "not connected for %s (%s)",
@@ -197,6 +200,9 @@ static void check_live(struct check *c, const struct report *r)
         GRADE(c, inbound, 1, "not subscribed to commands for %s (%s)",
             AS_SPAN(inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
+    GRADE(c, certificate, certificate, "our certificate %s at %s",
+        certificate == CERTIFICATE_EXPIRED ? "expired" : "expires",
+        AS_TIME(l->own_certificate_end_s * 1000));
     if (l->wrong_name[0] != '\0')
         find(c, GRADE_WARNING, "name", "%s", l->wrong_name);
     if (l->stalled[0] != '\0')
@@ -275,7 +281,11 @@ static void check_all(struct check *c)
         AS_BYTES(d->max_payload));
     GRADE(c, ram, is_in_ram_by_mistake(s->dests),
         "the database is in RAM: a reboot loses queued messages");
-    GRADE(c, inbox, d->inbox_dead, "dead commands: %jd", d->inbox_dead);
+    /* Answered rejections count only towards a threshold that the user has set. */
+    c->bounds.inbox.warn += s->args->warn_dead == 0 ? d->inbox_answered : 0;
+    c->bounds.inbox.crit += s->args->crit_dead == 0 ? d->inbox_answered : 0;
+    GRADE(c, inbox, d->inbox_dead - d->inbox_dead_requests,
+        "dead commands: %jd", d->inbox_dead);
     GRADE(c, command_age, d->oldest_due_age_ms / 1000,
         "the oldest due command (consumer %s) has waited for %s",
         d->oldest_due_consumer, AS_SPAN(d->oldest_due_age_ms));

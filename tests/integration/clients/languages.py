@@ -43,8 +43,8 @@ class Case(rig.Case):
         self.db = self.database()
 
     def postbag(self, *words):
-        subprocess.run([rig.COMMAND, *words], check=True, timeout=rig.WAIT_S,
-                       stdout=subprocess.DEVNULL)
+        return subprocess.check_output([rig.COMMAND, *words], text=True,
+                                       timeout=rig.WAIT_S)
 
     def start(self, script, *words, name="app"):
         return self.keep(rig.Process(

@@ -87,6 +87,11 @@ class WithRelay:
         self.assertEqual(dead.payload, "")
         self.assertIn(" reason:no such valve ", dead.properties)
         self.assertEqual(self.count("effect"), 2)
+        finding = 'check="inbox"'
+        self.assertNotIn(finding, self.postbag("metrics", self.db_path))
+        ask("c3", "reject", "elsewhere")
+        rig.wait_for(lambda: finding in self.postbag("metrics", self.db_path),
+                     "a rejection without an answer is a problem")
 
     def test_client_reports_a_consumer_name_unknown_to_the_relay(self):
         self.relay(self.server)

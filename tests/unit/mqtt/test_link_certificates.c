@@ -11,7 +11,7 @@ CASE_OF(set_up, tear_down, struct link_fixture *w,
     } all[] = {
         {31 * 86400, "<5>outbound link: connected (MQTT 5)"},
         {30 * 86400, "<4>outbound link: our certificate expires in 30 days"},
-        {86399, "<4>outbound link: our certificate expires in 0 days"},
+        {86399, "<4>outbound link: our certificate expires in less than 1 day"},
         {0, "<3>outbound link: our certificate has expired"},
         {-86400, "<3>outbound link: our certificate has expired"},
     };
@@ -26,7 +26,7 @@ CASE_OF(set_up, tear_down, struct link_fixture *w,
     w->t->link.server_certificate_end_s = w->sim.wall_ms / 1000 + 86400;
     bring_link_up(w);
     assert_string_equal(
-        w->log, "<4>outbound link: the broker's certificate expires in 1 days");
+        w->log, "<4>outbound link: the broker's certificate expires in 1 day");
 }
 
 int main(void)
