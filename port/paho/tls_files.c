@@ -19,6 +19,7 @@
 #include "text.h"
 #include "tls_state.h"
 #include "tls_validity.h"
+#include "workarounds/workarounds.h"
 
 int64_t postbag__paho_tls_seconds(const ASN1_TIME *date)
 {
@@ -98,19 +99,21 @@ static int parse_authorities(
         "ca_file: %s: holds no certificates in PEM form", path);
 }
 
-static int load_ca_file(
-    struct tls *s, const char *path, struct postbag_fault *why)
+typedef int parser(struct tls *, BIO *, const char *, struct postbag_fault *);
+
+/* Reads the certificates in the file of an option, if that is set. */
+static int load_pem(struct tls *s, const char *option, const char *path,
+    parser *parse, struct postbag_fault *why)
 {
     struct bytes file;
     if (path == NULL)
         return POSTBAG_OK;
-    int err = read_pem(&file, "ca_file", path, why);
+    int err = read_pem(&file, option, path, why);
     if (err != POSTBAG_OK)
         return err;
     postbag__paho_session_bind(s, file.data, file.len);
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
-    err = bio != NULL ? parse_authorities(s, bio, path, why)
-                      : postbag__paho_no_memory(why);
+    err = bio != NULL ? parse(s, bio, path, why) : postbag__paho_no_memory(why);
     BIO_free(bio);
     postbag__paho_bytes_free(&file);
     return err;
@@ -150,10 +153,8 @@ static int load_store(struct tls *s, const struct postbag_paho_config *c,
         return X509_STORE_set_default_paths(s->store) == 1
                    ? POSTBAG_OK
                    : postbag__paho_no_memory(why);
-    int err = load_ca_file(s, c->ca_file, why);
-    if (err == POSTBAG_OK)
-        err = load_ca_path(s, c->ca_path, why);
-    return err;
+    int err = load_pem(s, "ca_file", c->ca_file, parse_authorities, why);
+    return err == POSTBAG_OK ? load_ca_path(s, c->ca_path, why) : err;
 }
 
 /* ---- the client certificate and its key ---------------------------------- */
@@ -169,6 +170,8 @@ static int parse_chain(
         return postbag__paho_refuse(why, POSTBAG_ELINK,
             "cert_file: %s: does not begin with a certificate in PEM form",
             path);
+    s->own_end_s =
+        postbag__paho_tls_seconds(X509_get0_notAfter(s->certificate));
     s->chain = sk_X509_new_null();
     if (s->chain == NULL)
         return postbag__paho_no_memory(why);
@@ -235,37 +238,26 @@ static int parse_key(struct key_attempt *a, struct postbag_fault *why)
         why, POSTBAG_ELINK, "%s: %s: %s", a->option, a->path, what);
 }
 
-static int load_chain(
-    struct tls *s, const char *path, struct postbag_fault *why)
-{
-    struct bytes file;
-    int err = read_pem(&file, "cert_file", path, why);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__paho_session_bind(s, file.data, file.len);
-    BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
-    err = bio != NULL ? parse_chain(s, bio, path, why)
-                      : postbag__paho_no_memory(why);
-    BIO_free(bio);
-    postbag__paho_bytes_free(&file);
-    if (err == POSTBAG_OK)
-        s->own_end_s =
-            postbag__paho_tls_seconds(X509_get0_notAfter(s->certificate));
-    return err;
-}
-
+/* The lock keeps OpenSSL's cleanup at exit waiting; see tls_exit.c. */
 void postbag__paho_validity(
-    struct postbag_transport *t, int64_t *start_s, int64_t *end_s)
+    struct postbag_transport *base, int64_t *start_s, int64_t *end_s)
 {
-    const char *path = postbag__paho_of(t)->config.cert_file;
+    struct paho *t = postbag__paho_of(base);
     struct tls s = {0};
-    if (path != NULL && load_chain(&s, path, NULL) == POSTBAG_OK) {
-        *start_s =
-            postbag__paho_tls_seconds(X509_get0_notBefore(s.certificate));
-        *end_s = s.own_end_s;
+    postbag__paho_resolver_lock(t->resolver);
+    if (postbag__paho_exit_phase() == EXIT_NONE) {
+        (void)ERR_set_mark();
+        if (load_pem(&s, "cert_file", t->config.cert_file, parse_chain, NULL) ==
+                POSTBAG_OK &&
+            s.certificate != NULL) {
+            *start_s =
+                postbag__paho_tls_seconds(X509_get0_notBefore(s.certificate));
+            *end_s = s.own_end_s;
+        }
+        postbag__paho_tls_clear(&s);
+        (void)ERR_pop_to_mark();
     }
-    postbag__paho_tls_clear(&s);
-    ERR_clear_error();
+    postbag__paho_resolver_unlock(t->resolver);
 }
 
 /* Checks that the private key belongs to our certificate.  a->path is NULL if
@@ -324,37 +316,14 @@ static int load_key(struct tls *s, const struct postbag_paho_config *c,
     return err == POSTBAG_OK ? check_key(s, &a, why) : err;
 }
 
-static int load_own(struct tls *s, const struct postbag_paho_config *c,
-    struct postbag_fault *why)
-{
-    if (c->cert_file == NULL)
-        return POSTBAG_OK;
-    int err = load_chain(s, c->cert_file, why);
-    return err == POSTBAG_OK ? load_key(s, c, why) : err;
-}
-
 /* ---- the pre-shared key -------------------------------------------------- */
-
-static unsigned digit(unsigned char c)
-{
-    const char *digits = "0123456789abcdef";
-    const char *at = strchr(digits, c >= 'A' && c <= 'F' ? c - 'A' + 'a' : c);
-    return at != NULL ? (unsigned)(at - digits) : 16;
-}
 
 static unsigned parse_hex(struct tls *s, const struct bytes *hex)
 {
-    if (hex->len % 2 != 0 || hex->len / 2 > sizeof(s->psk))
-        return 0;
-    for (size_t i = 0; i < hex->len; i += 2) {
-        unsigned high = digit(hex->data[i]);
-        unsigned low = digit(hex->data[i + 1]);
-        if (high > 15 || low > 15)
-            return 0;
-        s->psk[i / 2] = (unsigned char)(high << 4 | low);
-    }
-    s->psk_len = hex->len / 2;
-    return 1;
+    const char *text = (const char *)hex->data;
+    return strlen(text) == hex->len &&
+           OPENSSL_hexstr2buf_ex(
+               s->psk, sizeof(s->psk), &s->psk_len, text, '\0');
 }
 
 static int load_psk(struct tls *s, const struct postbag_paho_config *c,
@@ -413,7 +382,9 @@ int postbag__paho_tls_load(struct tls *out, const char *name,
     (void)ERR_set_mark();
     int err = load_store(out, c, why);
     if (err == POSTBAG_OK)
-        err = load_own(out, c, why);
+        err = load_pem(out, "cert_file", c->cert_file, parse_chain, why);
+    if (err == POSTBAG_OK && c->cert_file != NULL)
+        err = load_key(out, c, why);
     if (err == POSTBAG_OK)
         err = load_psk(out, c, why);
     (void)ERR_pop_to_mark();

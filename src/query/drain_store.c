@@ -7,16 +7,11 @@
 int postbag__loss_mark_read(
     struct db *db, const char *dest, struct loss_mark *out)
 {
-    int err = SQL_GET(db,
-        "SELECT total(n) FROM outbox_lost"
-        " WHERE dest = ?1 AND reason <> 'coalesced'",
-        SQL_TEXT(dest), SQL_TO(&out->dropped));
-
-    return err != POSTBAG_OK ? err
-                             : SQL_GET(db,
-                                   "SELECT total(seq) FROM outbox_held"
-                                   " WHERE dest = ?1 AND state = 'dead'",
-                                   SQL_TEXT(dest), SQL_TO(&out->dead));
+    return SQL_GET(db,
+        "SELECT total(n), (SELECT total(seq) FROM outbox_held"
+        "  WHERE dest = ?1 AND state = 'dead')"
+        " FROM outbox_lost WHERE dest = ?1 AND reason <> 'coalesced'",
+        SQL_TEXT(dest), SQL_TO(&out->dropped), SQL_TO(&out->dead));
 }
 
 static int stop_at_first(void *ctx, const struct row *row)

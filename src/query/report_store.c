@@ -114,14 +114,6 @@ int postbag__oldest_due_read(
     return err;
 }
 
-static int read_meta(struct db *db, const char *key, int64_t *out)
-{
-    int err = SQL_FIND(db, "SELECT value FROM outbox_meta WHERE key = ?1",
-        SQL_TEXT(key), SQL_TO(out));
-
-    return err < 0 ? err : POSTBAG_OK;
-}
-
 int postbag__waiting_read(struct db *db, struct postbag_database *out)
 {
     struct postbag_pressure fill = {.struct_size = sizeof(fill)};
@@ -134,31 +126,19 @@ int postbag__waiting_read(struct db *db, struct postbag_database *out)
     return err;
 }
 
-/* Copies the destination name from the row of `s`, if `found` is 1, and finishes
- * the statement. */
-static int take_name(struct stmt *s, int found, char out[65])
-{
-    if (found == 1)
-        (void)snprintf(out, 65, "%s", postbag__col_string(s, 0));
-    postbag__finish(s);
-    return found < 0 ? found : POSTBAG_OK;
-}
-
-/* Finds the destinations that have settled the fewest rows and bytes. */
-static int read_slowest(struct db *db, struct postbag_database *out)
+/* Finds the destination that has settled the fewest bytes, or else rows. */
+static int read_slowest(struct db *db, int by_bytes, char out[65])
 {
     struct stmt s;
     int found = SQL_SELECT(db, &s,
         "SELECT dest FROM outbox_cursor GROUP BY dest"
-        " ORDER BY sum(settled_rows), dest LIMIT 1");
-    int err = take_name(&s, found, out->rows_dest);
+        " ORDER BY sum(iif(?1, settled_bytes, settled_rows)), dest LIMIT 1",
+        SQL_INT(by_bytes));
 
-    if (err != POSTBAG_OK)
-        return err;
-    found = SQL_SELECT(db, &s,
-        "SELECT dest FROM outbox_cursor GROUP BY dest"
-        " ORDER BY sum(settled_bytes), dest LIMIT 1");
-    return take_name(&s, found, out->bytes_dest);
+    if (found == 1)
+        (void)snprintf(out, 65, "%s", postbag__col_string(&s, 0));
+    postbag__finish(&s);
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 int postbag__wal_used_read(struct db *db, struct postbag_database *out)
@@ -171,18 +151,20 @@ int postbag__wal_used_read(struct db *db, struct postbag_database *out)
     return err;
 }
 
+#define VALUE "(SELECT value FROM outbox_meta WHERE key = ?)"
+
 int postbag__database_read(struct db *db, struct postbag_database *out)
 {
     int64_t pages = 0;
     int64_t free_pages = 0;
-    int err = read_meta(db, META_SCHEMA_VERSION, &out->schema_version);
+    int err =
+        SQL_GET(db, "SELECT " VALUE "," VALUE "," VALUE "," VALUE "," VALUE,
+            SQL_TEXT(META_SCHEMA_VERSION), SQL_TEXT(META_MAX_PAYLOAD),
+            SQL_TEXT(META_MAX_ROWS), SQL_TEXT(META_MAX_BYTES),
+            SQL_TEXT(META_DAMAGE_FOUND), SQL_TO(&out->schema_version),
+            SQL_TO(&out->max_payload), SQL_TO(&out->max_rows),
+            SQL_TO(&out->max_bytes), SQL_TO(&out->repairs));
 
-    if (err == POSTBAG_OK)
-        err = read_meta(db, META_MAX_PAYLOAD, &out->max_payload);
-    if (err == POSTBAG_OK)
-        err = read_meta(db, META_MAX_ROWS, &out->max_rows);
-    if (err == POSTBAG_OK)
-        err = read_meta(db, META_MAX_BYTES, &out->max_bytes);
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.page_size", &out->page_bytes);
     if (err == POSTBAG_OK)
@@ -191,8 +173,6 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
         err = postbag__db_pragma(db, "main.freelist_count", &free_pages);
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.auto_vacuum", &out->auto_vacuum);
-    if (err == POSTBAG_OK)
-        err = read_meta(db, META_DAMAGE_FOUND, &out->repairs);
     if (err == POSTBAG_OK) {
         err = postbag__wal_used_read(db, out);
         out->is_wal = postbag__db_is_wal(db);
@@ -204,10 +184,10 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
     if (err == POSTBAG_OK)
         err = postbag__waiting_read(db, out);
     if (err == POSTBAG_OK)
-        err = read_slowest(db, out);
+        err = read_slowest(db, 0, out->rows_dest);
     out->db_bytes = pages * out->page_bytes;
     out->free_bytes = free_pages * out->page_bytes;
-    return err;
+    return err == POSTBAG_OK ? read_slowest(db, 1, out->bytes_dest) : err;
 }
 
 /* ---- statistics that scan rows ---- */

@@ -54,9 +54,8 @@ static int read_dest(struct db *db, const char *dest, const struct moment *now,
     const void *boot = postbag__col_bytes(&s, 2, &boot_len);
     out->epoch = postbag__col_i64(&s, 0);
     out->paused = postbag__col_i64(&s, 5);
-    if (!postbag__col_is_null(&s, 4))
-        (void)snprintf(out->profile, sizeof(out->profile), "%s",
-            postbag__col_string(&s, 4));
+    (void)snprintf(
+        out->profile, sizeof(out->profile), "%s", postbag__col_string(&s, 4));
     if (owner_len != 0) {
         memcpy(
             out->owner, owner, owner_len < sizeof(out->owner) ? owner_len : 16);
@@ -79,14 +78,12 @@ static int read_totals(
 {
     int64_t rows = 0;
     int64_t bytes = 0;
-    int err = SQL_GET(
-        db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&out->put));
-
     /* outbox_sum holds the running totals of bytes. */
-    if (err == POSTBAG_OK)
-        err = SQL_GET(db,
-            "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
-            SQL_TO(&out->put_bytes));
+    int err = SQL_GET(db,
+        "SELECT (SELECT max(seq) FROM outbox),"
+        " " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
+        SQL_TO(&out->put), SQL_TO(&out->put_bytes));
+
     if (err != POSTBAG_OK)
         return err;
     err = SQL_GET(db,

@@ -219,16 +219,11 @@ int live_any_relay(const char *db_path)
     folder = opendir(base - 1 == real ? "/" : real);
     if (folder == NULL)
         return RELAY_UNKNOWN;
-    while (life != RELAY_RUNS) {
-        /* readdir is safe here, because no other thread uses this directory
-         * stream. */
-        entry = readdir(folder); /* NOLINT(concurrency-mt-unsafe) */
-        if (entry == NULL)
-            break;
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is this thread's */
+    while (life != RELAY_RUNS && (entry = readdir(folder)) != NULL)
         if (strncmp(entry->d_name, base, len) == 0 &&
             strncmp(entry->d_name + len, "-relay", 6) == 0)
             life = state_of_lock(real, "/", entry->d_name);
-    }
     (void)closedir(folder);
     return life;
 }
