@@ -36,8 +36,10 @@ MAX_HEADERS_LENGTH = 4096
 NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
     chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
 
-IS_DUE = f"""(sends = 0 OR resend_ms <= {{now}} AND (contact_ms > last_sent_ms
-  OR health IS NOT NULL AND sends < {SENDS_WITHOUT_CONTACT}))"""
+# The first part needs no gateway's row, so SQLite tests it before the join.
+IS_DUE = f"""((sends = 0 OR resend_ms <= {{now}})
+  AND (sends = 0 OR contact_ms > last_sent_ms
+    OR health IS NOT NULL AND sends < {SENDS_WITHOUT_CONTACT}))"""
 # Only a command that was never sent has certainly not run.
 END = """settled_ms = {now},
   state = CASE WHEN sends = 0 THEN 'expired' ELSE 'unknown' END,
