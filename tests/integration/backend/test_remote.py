@@ -25,7 +25,7 @@ from postbag_backend.store import commands, requests, schema
 from postbag_backend.store.retention import Retention
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
-from samples import bare, health, message, question, reply
+from samples import health, message, question, reply
 
 UUID = "0190a1b2-0000-7000-8000-00000000000a"
 HOSTILE = "\x1b[2J\x9b\u202e\r\n\0\ud800"
@@ -308,11 +308,6 @@ class Rules:
 class Sqlite(Rules, unittest.TestCase):
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
-
-    def test_deleting_a_retained_report_does_not_list_its_gateway(self):
-        self.call("forget", "a")
-        self.receive(bare(b"", subtopic="health"))
-        self.assertEqual(set(self.problems()), {"b"})
 
     def test_status_explains_its_columns_only_on_a_terminal(self):
         self.assertIn("DEAD: dead letters", self.call("status", typed=""))

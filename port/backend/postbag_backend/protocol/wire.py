@@ -99,8 +99,6 @@ def _unpack(whole: Message, on_health_topic: bool) -> list[Arrival]:
 
 
 def _bare(whole: Message, on_health_topic: bool) -> list[Arrival]:
-    if on_health_topic and not whole.payload:
-        return []  # an operator has deleted the retained report
     level = whole.topic.rpartition("/")[2]
     if on_health_topic or level in ("ask", "answer"):
         given = control.members(whole.payload)
