@@ -102,9 +102,9 @@ def size_of(message: Message) -> int:
             + sum(map(len, attributes)) + sum(map(len, attributes.values())))
 
 
-# The first argument is a connection of sqlite3 or psycopg, in a transaction,
-# or the object that the function of --transaction yields.
 Handler = Callable[[Any, Message], object]
+"""The first argument is a connection of sqlite3 or psycopg, in a transaction,
+or the object that the function of `--transaction` yields."""
 
 
 def check_has_run(result: object) -> None:
