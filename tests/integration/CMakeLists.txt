@@ -36,7 +36,7 @@ add_subdirectory(card)
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
 list(REMOVE_ITEM tests days upgrade examples mainloop others pasted paths
-  real_brokers)
+  real_brokers starter)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -104,12 +104,22 @@ if(TARGET postbag_example_commands AND TARGET postbag_cli
   set_tests_properties(integration_examples_node integration_examples_go
     integration_examples_rust PROPERTIES TIMEOUT 600 COST 500)
 endif()
-if(TARGET postbag_example_valve AND TARGET postbag_cli AND POSTBAG_WITH_TLS
+if(TARGET postbag_example_gateway AND TARGET postbag_cli AND POSTBAG_WITH_TLS
     AND NOT POSTBAG_SANITIZE)
   postbag_add_process_test(integration_pasted
     ${CMAKE_CURRENT_SOURCE_DIR}/test_pasted.py)
   set_property(TEST integration_pasted APPEND PROPERTY ENVIRONMENT
     "POSTBAG_LIBRARIES=$<TARGET_FILE:postbag_paho>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag>")
+endif()
+if(TARGET postbag_starter AND TARGET postbag_cli AND POSTBAG_INSTALL
+    AND POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE)
+  set(script ${CMAKE_CURRENT_SOURCE_DIR}/test_starter.py)
+  postbag_add_process_test(integration_starter ${script} Installed)
+  postbag_add_process_test(package_starter ${script} Readme)
+  postbag_add_process_test(cross_starter ${script} Armhf)
+  postbag_label(prove package_starter cross_starter)
+  set_tests_properties(package_starter cross_starter PROPERTIES PROCESSORS 3)
+  set_tests_properties(cross_starter PROPERTIES RESOURCE_LOCK "armhf;cross")
 endif()
 if(TARGET postbag_example_mainloop)
   postbag_add_process_test(integration_mainloop

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: MIT */
+#include "db.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "uptime.h"
+
+enum { LOG_PAUSE_S = 600 };
+
+/* The tables hold only the present state, so they do not grow. */
+static const char tables[] =
+    "CREATE TABLE IF NOT EXISTS reading(sensor TEXT PRIMARY KEY, value REAL)"
+    " WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS alarm(sensor TEXT PRIMARY KEY)"
+    " WITHOUT ROWID;"
+    "CREATE TABLE IF NOT EXISTS valve(id INTEGER PRIMARY KEY, is_open INTEGER);"
+    "CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value INTEGER)"
+    " WITHOUT ROWID";
+
+int db_create_tables(sqlite3 *db)
+{
+    int err = sqlite3_exec(db, tables, NULL, NULL, NULL);
+
+    if (err)
+        (void)fprintf(stderr, "cannot create tables: %s\n", sqlite3_errmsg(db));
+    return err;
+}
+
+int db_run(struct postbag_writer *w, const char *sql,
+    const struct db_value *values, char **result)
+{
+    sqlite3_stmt *s = NULL;
+    int failed = sqlite3_prepare_v2(postbag_writer_db(w), sql, -1, &s, NULL);
+
+    if (result)
+        *result = NULL;
+    for (int i = 0; !failed && values && values[i].kind != DB_IS_END; i++)
+        if (values[i].kind == DB_IS_TEXT)
+            failed =
+                sqlite3_bind_text(s, i + 1, values[i].text, -1, SQLITE_STATIC);
+        else
+            failed = sqlite3_bind_double(s, i + 1, values[i].number);
+    if (!failed && sqlite3_step(s) == SQLITE_ROW && result &&
+        sqlite3_column_type(s, 0) != SQLITE_NULL) {
+        const unsigned char *text = sqlite3_column_text(s, 0);
+
+        *result = text ? sqlite3_mprintf("%s", text) : NULL;
+        failed = !*result;
+    }
+    return sqlite3_finalize(s) || failed; /* it returns a failed step's error */
+}
+
+int db_put(struct postbag_writer *w, const char *device, const char *subtopic,
+    const char *json, struct postbag_message m)
+{
+    char *topic = sqlite3_mprintf("gw/%s/%s", device, subtopic);
+
+    m.struct_size = sizeof(m);
+    m.topic = topic;
+    m.payload = json;
+    m.payload_len = json ? strlen(json) : 0;
+    m.content_type = "application/json";
+    int err = topic ? postbag_put(w, &m, NULL) : POSTBAG_ENOMEM;
+
+    sqlite3_free(topic);
+    return err;
+}
+
+int db_end(struct postbag_writer *w, int failed)
+{
+    /* The outbox can be full for weeks, and a line a second would wear the flash. */
+    static _Thread_local time_t quiet_until;
+    int err = postbag_end(w, failed);
+
+    if (err && uptime_s() >= quiet_until) {
+        (void)fprintf(
+            stderr, "cannot store: %s\n", postbag_writer_fault(w)->text);
+        quiet_until = uptime_s() + LOG_PAUSE_S;
+    }
+    return err;
+}

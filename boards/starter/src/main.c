@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: MIT */
+/* Starts the firmware, runs its main loop and stops it. */
+#include <postbag/app.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "commands.h"
+#include "db.h"
+#include "hardware.h"
+#include "sampling.h"
+#include "settings.h"
+#include "uptime.h"
+
+enum { DAY_S = 86400, DRAIN_MS = 3000 };
+
+/* Postbag calls this before it starts its threads. */
+static int setup(void *ctx, struct postbag_app *app)
+{
+    if (db_create_tables(app->db))
+        return POSTBAG_EIO;
+    return postbag_app_on(app, "commands", commands_handle, ctx);
+}
+
+/* New threads inherit the mask, so only run() gets these signals.  A child process
+ * inherits it too: unblock them there. */
+static void block_signals(sigset_t *signals)
+{
+    (void)sigemptyset(signals);
+    (void)sigaddset(signals, SIGTERM);
+    (void)sigaddset(signals, SIGINT);
+    (void)sigaddset(signals, SIGHUP);
+    (void)sigaddset(signals, SIGUSR1);
+    (void)sigaddset(signals, SIGUSR2);
+    (void)pthread_sigmask(SIG_BLOCK, signals, NULL);
+}
+
+static void drive_outputs(struct postbag_writer *w)
+{
+    int is_open;
+
+    if (commands_get_valve(w, &is_open) == 0)
+        hardware_set_valve(is_open);
+}
+
+static void run(struct postbag_app *app, const sigset_t *signals)
+{
+    const struct timespec tick = {.tv_sec = 1};
+    time_t report_at = 0;
+    int received = 0;
+
+    while (received != SIGTERM && received != SIGINT) {
+        drive_outputs(app->writer);
+        if (uptime_s() >= report_at &&
+            settings_report(app->writer, app->device) == 0)
+            report_at = uptime_s() + DAY_S;
+
+        received = sigtimedwait(signals, NULL, &tick);
+        if (received == SIGHUP) /* a certificate or password was renewed */
+            postbag_reconnect(app->engine);
+        if (received == SIGUSR1 || received == SIGUSR2) /* network up, down */
+            postbag_link_hint(app->engine, received == SIGUSR1);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const struct postbag_app_config config = {
+        .struct_size = sizeof(config), .setup = setup};
+    struct postbag_app *app;
+    sigset_t signals;
+
+    if (argc != 2) {
+        (void)fputs(
+            "usage: firmware FILE, the .ini from postbag setup\n", stderr);
+        return 2;
+    }
+    block_signals(&signals);
+    if (postbag_app_open_file(&app, argv[1], &config))
+        return 1;               /* the cause is in the log */
+    drive_outputs(app->writer); /* restore them before the first measurement */
+    int failed = sampling_start(app);
+
+    if (!failed)
+        run(app, &signals);
+    sampling_stop(); /* no thread may write during or after the close */
+    int err = postbag_app_close(app, DRAIN_MS);
+
+    /* A stop has not failed because messages are still queued, or were refused. */
+    return failed || (err && err != POSTBAG_EAGAIN && err != POSTBAG_EREFUSED);
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT */
+#include "sensors.h"
+
+#include <math.h>
+
+#include "db.h"
+#include "settings.h"
+
+/* Each statement changes the state and returns the message, if there is a change. */
+static const char record_sql[] =
+    "REPLACE INTO reading VALUES (?1, round(?2, 2))"
+    " RETURNING json_object('sensor', ?1, 'value', round(?2, 2))";
+static const char raise_sql[] =
+    "INSERT OR IGNORE INTO alarm VALUES (?1) RETURNING"
+    " json_object('sensor', ?1, 'value', round(?2, 2), 'alarm', 'raised')";
+static const char clear_sql[] =
+    "DELETE FROM alarm WHERE sensor = ?1 RETURNING"
+    " json_object('sensor', ?1, 'value', round(?2, 2), 'alarm', 'cleared')";
+
+int sensor_record(struct postbag_writer *w, const char *device,
+    const struct sensor *s, double value)
+{
+    /* JSON has no infinity.  SQLite turns NAN into null. */
+    const struct db_value *values = DB_VALUES(
+        DB_TEXT(s->name), DB_NUMBER(isfinite(value) ? value : (double)NAN));
+    const struct postbag_message bulk = {.priority = 0};
+    char *json = NULL;
+    int failed = postbag_begin(w) || db_run(w, record_sql, values, &json) ||
+                 db_put(w, device, "data/reading", json, bulk);
+
+    sqlite3_free(json);
+    return db_end(w, failed);
+}
+
+int sensor_check_alarm(struct postbag_writer *w, const char *device,
+    const struct sensor *s, double value)
+{
+    const struct db_value *values =
+        DB_VALUES(DB_TEXT(s->name), DB_NUMBER(value));
+    /* Priority 1 overtakes a backlog.  The key keeps a sensor's alarms in order. */
+    const struct postbag_message urgent = {.priority = 1, .key = s->name};
+    char *json = NULL;
+    int limit = 0;
+
+    if (!s->limit || !isfinite(value))
+        return 0;
+    int failed = postbag_begin(w) || settings_get(w, s->limit, &limit);
+
+    if (!failed && value > limit)
+        failed = db_run(w, raise_sql, values, &json);
+    else if (!failed && value <= limit - s->hysteresis)
+        failed = db_run(w, clear_sql, values, &json);
+    if (!failed && json)
+        failed = db_put(w, device, "evt/alarm", json, urgent);
+    sqlite3_free(json);
+    return db_end(w, failed);
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+#include "fixture.h"
+
+#include <postbag/admin.h>
+#include <postbag/linux.h>
+#include <string.h>
+
+#include "commands.h"
+
+static int execute(void *db, const char *sql)
+{
+    return sqlite3_exec(db, sql, NULL, NULL, NULL);
+}
+
+int fixture_open(void **state)
+{
+    struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .port = postbag_linux_port(),
+        .allow_no_busy_timeout = 1,
+        .reply_topics = "gw/gw1/res/#"};
+    struct postbag_writer *w = NULL;
+    int failed = sqlite3_open(":memory:", &config.db) ||
+                 postbag_admin_init_sql(0, execute, config.db, NULL) ||
+                 db_create_tables(config.db) ||
+                 postbag_writer_open(&w, &config, NULL);
+
+    *state = w;
+    return failed;
+}
+
+int fixture_close(void **state)
+{
+    sqlite3 *db = postbag_writer_db(*state);
+
+    postbag_writer_close(*state);
+    return sqlite3_close(db); /* fails if a statement was not finalized */
+}
+
+const char *query(struct postbag_writer *w, const char *sql)
+{
+    static char *result;
+
+    sqlite3_free(result);
+    if (db_run(w, sql, NULL, &result))
+        fail_msg("%s: %s", sql, sqlite3_errmsg(postbag_writer_db(w)));
+    return result ? result : "";
+}
+
+const char *last_message(struct postbag_writer *w)
+{
+    return query(
+        w, "SELECT topic || ' ' || payload FROM outbox ORDER BY seq DESC");
+}
+
+enum postbag_outcome command(
+    struct postbag_writer *w, const char *name, const char *payload)
+{
+    const struct postbag_command cmd = {.struct_size = sizeof(cmd),
+        .id = "1",
+        .id_len = 1,
+        .name = name,
+        .payload = payload,
+        .payload_len = strlen(payload),
+        .response_topic = "gw/gw1/res/test"};
+
+    assert_int_equal(postbag_begin(w), 0);
+    enum postbag_outcome outcome = commands_handle(NULL, &cmd, w);
+
+    if (outcome == POSTBAG_DONE)
+        assert_int_equal(postbag_commit(w), 0);
+    else
+        postbag_rollback(w);
+    return outcome;
+}
+
+void refuse_messages(struct postbag_writer *w)
+{
+    query(w, "CREATE TEMP TRIGGER refuse BEFORE INSERT ON outbox"
+             " BEGIN SELECT raise(ABORT, 'postbag: outbox is full'); END");
+}
