@@ -27,10 +27,6 @@ add_executable(postbag_example_sensors examples/sensors.c)
 target_link_libraries(postbag_example_sensors PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build Threads::Threads)
 
-add_executable(postbag_example_valve examples/valve.c)
-target_link_libraries(postbag_example_valve PRIVATE
-  postbag::paho postbag::linux postbag::postbag postbag_build)
-
 add_executable(postbag_example_settings examples/settings.c)
 target_link_libraries(postbag_example_settings PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)

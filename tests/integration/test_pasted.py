@@ -4,6 +4,7 @@ it and the example programs. They must recover from errors, and must answer the
 commands of postbag-backend."""
 import os
 import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -84,6 +85,7 @@ class Handlers(Case):
         gateway = self.start("gateway", *command, cwd=cwd)
         self.addCleanup(gateway.popen.stdin.close)
         gateway.wait_err("subscribed")
+        return gateway
 
     def send(self, name, payload, *flags):
         done = subprocess.run(
@@ -110,7 +112,7 @@ class Handlers(Case):
             start_jitter_ms="1")
         Path(self.folder, "gateway.ini").write_text(
             re.sub(r"(?m)^\w+_file = .*", "", ini), "utf-8")
-        code = pages.only_block(GUIDE, "## Add options, TLS and commands", "c")
+        code = pages.only_block(GUIDE, "## Handle a command", "c")
         self.start_gateway("env", "DEVICE=gw1", self.build(
             code.replace("/etc/postbag/", ""), "guide.c", "cc"))
         self.send_one_way("ping", "x")
@@ -118,7 +120,7 @@ class Handlers(Case):
         self.assertEqual(self.send("pang", "x")[0], REJECTED)
         self.wait_one_way_is_done()
 
-    def check_gateway(self, mqtt_version, *flags):
+    def start_example(self, name, mqtt_version="5"):
         ini = Path(self.folder, "gateway.ini")
         subprocess.run(
             [rig.COMMAND, "setup", self.server.uri(), "--offline", "--name",
@@ -127,7 +129,10 @@ class Handlers(Case):
         ini.write_text(pages.edited(
             ini.read_text("utf-8"), start_jitter_ms="1\nrun_dir = none"),
             "utf-8")
-        self.start_gateway(BIN / "postbag_example_gateway", ini)
+        return self.start_gateway(BIN / f"postbag_example_{name}", ini)
+
+    def check_gateway(self, mqtt_version, *flags):
+        self.start_example("gateway", mqtt_version)
         self.server.wait_err("gw/gw1/data/level")
         self.assertEqual(self.send("dose", '{"litres":2.5}', *flags),
                          (ANSWERED, "dosed"))
@@ -154,13 +159,36 @@ class Handlers(Case):
         self.addCleanup(worker.popen.stdin.close)
         worker.wait_err("give --mqtt-version 3.1.1")
 
-    def test_valve_example_answers_and_rejects_commands(self):
-        self.start_gateway(BIN / "postbag_example_valve", self.server.uri(),
-                           self.db_path)
-        self.send_one_way("valve", "open")
-        self.assertEqual(self.send("valve", "open"), (ANSWERED, "done"))
-        self.assertEqual(self.send("valve", "shut")[0], REJECTED)
+    def test_gateway_example_handles_a_command_that_wants_no_reply(self):
+        self.start_example("gateway")
+        self.send_one_way("dose", '{"litres":1}')
         self.wait_one_way_is_done()
+
+    def test_settings_example_says_why_it_rejects_a_command(self):
+        self.start_example("settings")
+        self.assertEqual(self.send("drain", "{}")[0], REJECTED)
+        self.assertIn("unknown command", self.said)
+        for payload in "text", '{"values":[1]}':
+            self.assertEqual(self.send("settings", payload)[0], REJECTED)
+            self.assertIn("not a settings document", self.said)
+
+    def check_signals(self, name):
+        gateway = self.start_example(name)
+        before = self.server.err().count(" as gw1 (")
+        gateway.signal(signal.SIGHUP)
+        gateway.wait_text(self.server.err, " as gw1 (", before + 1)
+        gateway.signal(signal.SIGUSR2)
+        gateway.signal(signal.SIGUSR1)
+        self.assertEqual(gateway.end(), 0)
+
+    def test_gateway_example_reconnects_on_sighup(self):
+        self.check_signals("gateway")
+
+    def test_settings_example_reconnects_on_sighup(self):
+        self.check_signals("settings")
+
+    def test_sensors_example_reconnects_on_sighup(self):
+        self.check_signals("sensors")
 
     def test_main_loop_example_answers_a_command(self):
         self.start_gateway(BIN / "postbag_example_mainloop",

@@ -70,7 +70,7 @@ set_tests_properties(package_symbols package_hardening PROPERTIES
 # This one needs no package, and runs in CI.
 if(NOT BUILD_SHARED_LIBS)
   set(examples ${PROJECT_SOURCE_DIR}/boards/host/examples)
-  add_executable(linked_receiver ${examples}/valve.c)
+  add_executable(linked_receiver ${examples}/mainloop.c)
   add_executable(linked_sender ${examples}/quickstart.c)
   add_executable(linked_writer writer.c)
   add_executable(linked_app ${examples}/door.c)

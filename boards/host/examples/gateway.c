@@ -1,26 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /* Firmware that sends readings and alarms, and handles the command "dose".
  * Argument: a configuration file from postbag setup. */
+#define _POSIX_C_SOURCE 200809L
 #include <postbag/app.h>
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
-
-static volatile sig_atomic_t must_stop;
-
-static void on_signal(int number)
-{
-    must_stop = number;
-}
+#include <time.h>
 
 /* Runs `sql` with `text` bound to ?1.  Returns 0 on success. */
-static int run(sqlite3 *db, const char *sql, const char *text, size_t len)
+static int run(sqlite3 *db, const char *sql, const char *text)
 {
     sqlite3_stmt *s = NULL;
     int failed = sqlite3_prepare_v2(db, sql, -1, &s, NULL) ||
-                 sqlite3_bind_text(s, 1, text, (int)len, SQLITE_STATIC) ||
+                 sqlite3_bind_text(s, 1, text, -1, SQLITE_STATIC) ||
                  sqlite3_step(s) != SQLITE_DONE;
 
     return sqlite3_finalize(s) || failed;
@@ -40,8 +34,7 @@ static int report(struct postbag_app *app, const char *sql,
         .payload = text,
         .payload_len = strlen(text),
         .priority = priority};
-    int failed = postbag_begin(app->writer) ||
-                 run(app->db, sql, text, strlen(text)) ||
+    int failed = postbag_begin(app->writer) || run(app->db, sql, text) ||
                  postbag_put(app->writer, &m, NULL);
     int err = postbag_end(app->writer, failed);
 
@@ -50,15 +43,9 @@ static int report(struct postbag_app *app, const char *sql,
     return err;
 }
 
-/* Inserts a row into the table `dose` if the payload ?1 is like {"litres":5}.
- * On MQTT 3.1.1, the payload is wrapped in a CloudEvent, like this:
- * {"specversion":"1.0", ..., "data":{"litres":5}} */
+/* Inserts a row into the table `dose` if the arguments ?1 are like {"litres":5}. */
 static const char dose[] =
-    "WITH args(text) AS (SELECT CASE WHEN NOT json_valid(?1) THEN NULL"
-    "  WHEN json_type(?1, '$.specversion') IS NULL THEN ?1"
-    "  ELSE json_extract(?1, '$.data') END)"
-    " INSERT INTO dose SELECT value"
-    " FROM args, json_each(iif(json_valid(text), text, NULL))"
+    "INSERT INTO dose SELECT value FROM json_each(?1)"
     " WHERE key = 'litres' AND type IN ('integer', 'real')"
     " AND value BETWEEN 0.1 AND 100 LIMIT 1";
 
@@ -71,7 +58,7 @@ static enum postbag_outcome on_command(
     (void)ctx;
     if (strcmp(cmd->name, "dose") != 0)
         return postbag_reject(cmd, "unknown command");
-    if (run(db, dose, cmd->payload, cmd->payload_len))
+    if (run(db, dose, postbag_arguments(w, cmd)))
         return POSTBAG_RETRY;
     if (sqlite3_changes(db) == 0)
         return postbag_reject(cmd, "litres must be 0.1 to 100");
@@ -89,14 +76,42 @@ static int setup(void *ctx, struct postbag_app *app)
     return postbag_app_on(app, "commands", on_command, ctx);
 }
 
+static sigset_t signals;
+
+/* Call this before any thread starts, so that only pause_for() gets them. */
+static void block_signals(void)
+{
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, SIGTERM);
+    (void)sigaddset(&signals, SIGINT);
+    (void)sigaddset(&signals, SIGHUP);
+    (void)sigaddset(&signals, SIGUSR1);
+    (void)sigaddset(&signals, SIGUSR2);
+    (void)sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
+/* Waits for `seconds` or a signal.  Returns nonzero if the program must stop. */
+static int pause_for(struct postbag_app *app, time_t seconds)
+{
+    const struct timespec timeout = {.tv_sec = seconds};
+    int received = sigtimedwait(&signals, NULL, &timeout);
+
+    if (received == SIGHUP) /* a certificate or password was renewed */
+        postbag_reconnect(app->engine);
+    if (received == SIGUSR1 || received == SIGUSR2) /* network up, down */
+        postbag_link_hint(app->engine, received == SIGUSR1);
+    return received == SIGTERM || received == SIGINT;
+}
+
 int main(int argc, char **argv)
 {
     const char *path = argc > 1 ? argv[1] : "/etc/postbag/gateway.ini";
     struct postbag_app_config config = {
         .struct_size = sizeof(config), .setup = setup};
     struct postbag_app *app;
+    int must_stop = 0;
 
-    (void)signal(SIGTERM, on_signal);
+    block_signals();
     if (postbag_app_open_file(&app, path, &config))
         return 1;
     for (unsigned i = 0; !must_stop; i++) {
@@ -107,7 +122,7 @@ int main(int argc, char **argv)
         if (level == 100) /* priority 1 overtakes a backlog */
             (void)report(
                 app, "INSERT INTO alarm VALUES (?1)", "evt/full", 1, level);
-        (void)sleep(2);
+        must_stop = pause_for(app, 2);
     }
     return postbag_app_close(app, 10000) != POSTBAG_OK;
 }

@@ -23,11 +23,26 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct reading buffer[CAPACITY]; /* oldest first */
 static size_t waiting;
 static unsigned long dropped; /* not yet reported in a message */
-static atomic_int must_stop;
+static atomic_int must_stop, must_reconnect, link_signal;
 
 static void on_signal(int number)
 {
-    must_stop = number;
+    if (number == SIGHUP) /* a certificate or password was renewed */
+        must_reconnect = 1;
+    else if (number == SIGUSR1 || number == SIGUSR2) /* network up, down */
+        link_signal = number;
+    else
+        must_stop = 1;
+}
+
+static void pass_on_signals(struct postbag *engine)
+{
+    int number = atomic_exchange(&link_signal, 0);
+
+    if (number)
+        postbag_link_hint(engine, number == SIGUSR1);
+    if (atomic_exchange(&must_reconnect, 0))
+        postbag_reconnect(engine);
 }
 
 /* Any thread may call this.  It never waits for the disk. */
@@ -135,14 +150,16 @@ int main(int argc, char **argv)
     const char *path = argc > 1 ? argv[1] : "/etc/postbag/gateway.ini";
     struct postbag_app_config config = {
         .struct_size = sizeof(config), .setup = setup};
-    struct sigaction stop = {.sa_handler = on_signal};
+    struct sigaction action = {.sa_handler = on_signal};
     struct postbag_app *app;
     struct timespec tick;
     pthread_t threads[SENSORS];
     int numbers[SENSORS] = {1, 2, 3, 4};
     int started = 0;
 
-    if (sigaction(SIGTERM, &stop, NULL) || sigaction(SIGINT, &stop, NULL) ||
+    if (sigaction(SIGTERM, &action, NULL) || sigaction(SIGINT, &action, NULL) ||
+        sigaction(SIGHUP, &action, NULL) || sigaction(SIGUSR1, &action, NULL) ||
+        sigaction(SIGUSR2, &action, NULL) ||
         postbag_app_open_file(&app, path, &config))
         return 1;
     while (started < SENSORS && pthread_create(&threads[started], NULL,
@@ -153,6 +170,7 @@ int main(int argc, char **argv)
         must_stop = 1;
     }
     while (!must_stop) {
+        pass_on_signals(app->engine);
         (void)clock_gettime(CLOCK_MONOTONIC, &tick);
         int count = commit_batch(app);
 

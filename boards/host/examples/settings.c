@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Firmware that receives its settings from the back end and stores them.
  * It needs SQLite 3.38.  Argument: a configuration file from postbag setup. */
+#define _POSIX_C_SOURCE 200809L
 #include <postbag/app.h>
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
+#include <time.h>
 
 /* SQL that checks the columns `name` and `value` (JSON).  It gives the reason to
  * refuse the setting, or NULL if the setting is valid.
@@ -21,12 +22,10 @@
     "  AND length(value->>'$') <= 64," \
     "  NULL, 'must be a text of up to 64 characters')" \
     " ELSE 'unknown setting' END"
-/* The JSON path of the settings in the payload ?1.  On MQTT 3.1.1, the payload is
- * a CloudEvent, and the settings are inside its member "data". */
-#define VALUES "iif(?1->'data' IS NULL, '$.values', '$.data.values')"
+#define IS_DOCUMENT "SELECT 1 WHERE json_type(?1, '$.values') = 'object'"
 #define GIVEN \
     "WITH given(name, value) AS (SELECT key, iif(type = 'null', NULL," \
-    " ifnull(?1->fullkey, 'null')) FROM json_each(?1, " VALUES ")) "
+    " ifnull(?1->fullkey, 'null')) FROM json_each(?1, '$.values')) "
 #define HELD \
     "'values', (SELECT json_group_object(name, json(value)) FROM setting" \
     " WHERE " REFUSAL " IS NULL)"
@@ -41,22 +40,14 @@
     " FROM (SELECT name, " REFUSAL " AS reason FROM given" \
     " WHERE value IS NOT NULL) WHERE reason IS NOT NULL"
 
-static volatile sig_atomic_t must_stop;
-
-static void on_signal(int number)
-{
-    must_stop = number;
-}
-
-/* Runs a statement, with the command's payload as ?1.  Copies the statement's
+/* Runs a statement, with any `arguments` as ?1.  Copies the statement's
  * result, if any, to *text; free it with sqlite3_free().  Returns 0 on success. */
-static int run(sqlite3 *db, const char *sql, const struct postbag_command *cmd,
-    char **text)
+static int run(sqlite3 *db, const char *sql, const char *arguments, char **text)
 {
     sqlite3_stmt *s = NULL;
-    int failed = sqlite3_prepare_v2(db, sql, -1, &s, NULL) ||
-                 (cmd && sqlite3_bind_text(s, 1, cmd->payload,
-                             (int)cmd->payload_len, SQLITE_STATIC));
+    int failed =
+        sqlite3_prepare_v2(db, sql, -1, &s, NULL) ||
+        (arguments && sqlite3_bind_text(s, 1, arguments, -1, SQLITE_STATIC));
 
     if (!failed && sqlite3_step(s) == SQLITE_ROW && text) {
         const unsigned char *result = sqlite3_column_text(s, 0);
@@ -72,23 +63,25 @@ static enum postbag_outcome on_command(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     sqlite3 *db = postbag_writer_db(w);
-    const char *name = strstr(cmd->topic, "/cmd/settings");
+    const char *arguments = postbag_arguments(w, cmd); /* NULL unless JSON */
+    enum postbag_outcome outcome = POSTBAG_RETRY;
+    char *is_document = NULL;
     char *reply = NULL;
 
     (void)ctx;
-    if (!name || strcmp(name, "/cmd/settings") != 0)
-        return POSTBAG_REJECT;
-    int failed = run(db, GIVEN REMOVE, cmd, NULL) ||
-                 run(db, GIVEN STORE, cmd, NULL) ||
-                 run(db, GIVEN REPLY, cmd, &reply);
-    if (failed && sqlite3_errcode(db) == SQLITE_ERROR)
-        return POSTBAG_REJECT; /* the payload is not JSON */
-    struct postbag_message m = {.struct_size = sizeof(m),
-        .payload = reply,
-        .payload_len = reply ? strlen(reply) : 0};
-    failed = failed || (cmd->response_topic && postbag_reply(w, cmd, &m, NULL));
+    if (strcmp(cmd->name, "settings") != 0)
+        return postbag_reject(cmd, "unknown command");
+    int failed = run(db, IS_DOCUMENT, arguments, &is_document);
+
+    if (!failed && !is_document)
+        outcome = postbag_reject(cmd, "not a settings document");
+    else if (!failed && !run(db, GIVEN REMOVE, arguments, NULL) &&
+             !run(db, GIVEN STORE, arguments, NULL) &&
+             !run(db, GIVEN REPLY, arguments, &reply))
+        outcome = postbag_reply_text(w, cmd, reply);
+    sqlite3_free(is_document);
     sqlite3_free(reply);
-    return failed ? POSTBAG_RETRY : POSTBAG_DONE;
+    return outcome;
 }
 
 /* Returns 0 on success. */
@@ -130,20 +123,48 @@ static int setup(void *ctx, struct postbag_app *app)
     return postbag_app_on(app, "commands", on_command, ctx);
 }
 
+static sigset_t signals;
+
+/* Call this before any thread starts, so that only pause_for() gets them. */
+static void block_signals(void)
+{
+    (void)sigemptyset(&signals);
+    (void)sigaddset(&signals, SIGTERM);
+    (void)sigaddset(&signals, SIGINT);
+    (void)sigaddset(&signals, SIGHUP);
+    (void)sigaddset(&signals, SIGUSR1);
+    (void)sigaddset(&signals, SIGUSR2);
+    (void)sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
+/* Waits for `seconds` or a signal.  Returns nonzero if the program must stop. */
+static int pause_for(struct postbag_app *app, time_t seconds)
+{
+    const struct timespec timeout = {.tv_sec = seconds};
+    int received = sigtimedwait(&signals, NULL, &timeout);
+
+    if (received == SIGHUP) /* a certificate or password was renewed */
+        postbag_reconnect(app->engine);
+    if (received == SIGUSR1 || received == SIGUSR2) /* network up, down */
+        postbag_link_hint(app->engine, received == SIGUSR1);
+    return received == SIGTERM || received == SIGINT;
+}
+
 int main(int argc, char **argv)
 {
     const char *path = argc > 1 ? argv[1] : "/etc/postbag/gateway.ini";
     struct postbag_app_config config = {
         .struct_size = sizeof(config), .setup = setup};
     struct postbag_app *app;
+    int must_stop = 0;
 
-    (void)signal(SIGTERM, on_signal);
+    block_signals();
     if (postbag_app_open_file(&app, path, &config))
         return 1;
     for (unsigned left_s = 0; !must_stop; left_s--) {
         if (left_s == 0) /* at the start, and then once a day */
             left_s = report(app) ? 60 : 86400;
-        (void)sleep(1);
+        must_stop = pause_for(app, 1);
     }
     return postbag_app_close(app, 10000) != POSTBAG_OK;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// Hold the server's settings:  node settings.js DATABASE DEVICE
+// Hold the server's settings:  node settings.js CONFIG
 "use strict";
 
 const { setTimeout } = require("node:timers");
@@ -17,8 +17,7 @@ const RULES = {
 const check = (name, value) =>
   Object.hasOwn(RULES, name) ? RULES[name](value) : "unknown setting";
 
-const [path, device] = process.argv.slice(2);
-if (!device) throw new Error("arguments: DATABASE DEVICE");
+const { name: device, db: path } = postbag.readConfig(process.argv[2]);
 const db = postbag.connect(path);
 db.exec(`CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY,
   value TEXT NOT NULL CHECK (json_valid(value)))`);
@@ -31,11 +30,10 @@ const held = () => Object.fromEntries(
 
 /** @param {postbag.Command} command */
 function handle(command) { // the values and the reply commit together
-  if (!command.topic.endsWith("/cmd/settings"))
+  if (command.name !== "settings")
     throw new postbag.Reject("unknown command");
-  const given = command.json(); // on MQTT 3.1.1, the document is in "data"
-  const values = (given?.data ?? given)?.values;
-  if (!values || typeof values !== "object")
+  const values = command.arguments()?.values;
+  if (!values || typeof values !== "object" || Array.isArray(values))
     throw new postbag.Reject("not a settings document");
   const refused = Object.create(null);
   for (const [name, value] of Object.entries(values)) {

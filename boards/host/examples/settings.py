@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Hold the server's settings: settings.py DATABASE DEVICE"""
+"""Hold the server's settings: settings.py CONFIG"""
 import json
 import logging
 import sqlite3
@@ -18,7 +18,8 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
     "label": (lambda v: type(v) is str and len(v) <= 64,
               "must be a text of up to 64 characters")}
 
-db, device = postbag.connect(sys.argv[1]), sys.argv[2]
+device, path = postbag.read_config(sys.argv[1])
+db = postbag.connect(path)
 db.execute("CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY,"
            " value TEXT NOT NULL CHECK (json_valid(value)))")
 
@@ -37,10 +38,10 @@ def held() -> dict[str, Any]:
 
 def handle(command: postbag.Command) -> object:
     """The values and the reply commit together."""
-    if not command.topic.endswith("/cmd/settings"):
+    if command.name != "settings":
         raise postbag.Reject("unknown command")
-    match command.json():  # on MQTT 3.1.1, the document is in "data"
-        case {"values": dict(values)} | {"data": {"values": dict(values)}}:
+    match command.arguments():
+        case {"values": dict(values)}:
             refused = {}
         case _:
             raise postbag.Reject("not a settings document")

@@ -24,10 +24,10 @@ import rig
 import services
 import workers
 
-EXAMPLES = backend.ROOT / "boards/host/examples"
+EXAMPLES = "boards/host/examples"
 MODULES = Path(os.environ["POSTBAG_BUILD"],
                "../clients/node_tools/node_modules").resolve()
-RELEASE_050 = "ef543d8e"
+RELEASE_050, RELEASE_060 = "ef543d8e", "e9b54177"
 KINDS = ("c", "py", "js" if (MODULES / "better-sqlite3").exists() else "py")
 CHANGES = 30
 
@@ -44,12 +44,15 @@ class Gateway:
     def start(self):
         self.kill()
         ini = f"{self.name}.ini"
+        is_old = self.case.source != backend.ROOT
         programs = [[Path(rig.COMMAND).with_name("postbag_example_settings"),
                      ini]] if self.kind == "c" else [
             [rig.COMMAND, "relay", "--config", ini],
             [sys.executable if self.kind == "py" else "node",
-             EXAMPLES / f"settings.{self.kind}", self.db, self.name]]
+             self.case.source / EXAMPLES / f"settings.{self.kind}",
+             *([self.db, self.name] if is_old else [ini])]]
         clients = {"PYTHONPATH": f"{self.case.source}/port/python",
+                   "PATH": f"{Path(rig.COMMAND).parent}:{os.environ['PATH']}",
                    "NODE_PATH": f"{self.case.source}/port/node:{MODULES}"}
         self.running = [self.case.keep(rig.Process(
             self.case.folder, self.name, each, clients)) for each in programs]
@@ -86,7 +89,7 @@ class Gateway:
 
 
 class Mix(workers.Case):
-    source = backend.ROOT  # the source tree that provides the clients
+    source = backend.ROOT  # the source tree of the clients and examples
 
     def change(self):
         gateway = self.random.choice(["*", *(g.name for g in self.gateways)])
@@ -149,12 +152,14 @@ class Mix(workers.Case):
             time.sleep(self.random.uniform(0, 0.3))  # varies the timing
 
     def test_settings_converge_with_the_worker_and_clients_of_0_5_0(self):
-        archive = subprocess.run(["git", "archive", RELEASE_050, "port"],
-                                 cwd=backend.ROOT, capture_output=True)
-        if archive.returncode:
-            self.skipTest(f"commit {RELEASE_050} is not in the git history")
-        subprocess.run(["tar", "x", "--one-top-level=old"], check=True,
-                       input=archive.stdout)
+        # The examples of 0.6.0 are the last that run on those clients.
+        for commit, folder in (RELEASE_050, "port"), (RELEASE_060, EXAMPLES):
+            archive = subprocess.run(["git", "archive", commit, folder],
+                                     cwd=backend.ROOT, capture_output=True)
+            if archive.returncode:
+                self.skipTest(f"commit {commit} is not in the git history")
+            subprocess.run(["tar", "x", "--one-top-level=old"], check=True,
+                           input=archive.stdout)
         self.source = Path("old").resolve()
         worker = self.worker("--alone")
         self.set("*", "interval_s", 60)

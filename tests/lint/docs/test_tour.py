@@ -30,27 +30,33 @@ class Tour(harness.CliTest):
 
 
 class Programs(harness.CliTest):
-    def start(self, name, port):
+    def start(self, name, *arguments):
         """Returns the process and a function that reads its log."""
         program = os.path.join(os.path.dirname(harness.POSTBAG), name)
         if not os.path.exists(program):
             self.skipTest(f"{name} is not built")
         with open(self.path("log"), "wb") as log:
             process = subprocess.Popen(
-                [program, f"tcp://127.0.0.1:{port}", self.db],
+                [program, *arguments],
                 stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=log)
         self.addCleanup(process.stdin.close)
         self.addCleanup(harness.end, process)
         return process, pathlib.Path(self.path("log")).read_text
 
     def test_quickstart_logs_why_it_cannot_connect(self):
-        _, log = self.start("postbag_quickstart", harness.free_port())
+        _, log = self.start("postbag_quickstart",
+                            f"tcp://127.0.0.1:{harness.free_port()}", self.db)
         harness.wait_for(lambda: "next try" in log(), "a connection error")
 
     def test_repeated_command_has_one_effect_and_two_replies(self):
         broker = harness.Broker(self.folder, "allow_anonymous true")
         self.addCleanup(broker.stop)
-        process, log = self.start("postbag_example_valve", broker.port)
+        config = self.write("gateway.ini", "".join((
+            f"[postbag]\ndb = {self.db}\nrun_dir = {self.run_dir}\n",
+            "source = /gateways/gw1\nreply_topics = gw/gw1/res/#\n",
+            f"[mqtt]\nuri = tcp://127.0.0.1:{broker.port}\nclient_id = gw1\n",
+            "[consumer commands]\nfilter = gw/gw1/cmd/#\n")))
+        process, log = self.start("postbag_example_gateway", config)
         block = pages.only_block("docs/commands.md", "## A complete program",
                                  "sh")
         publish = block[block.index("mosquitto_pub"):].strip()
@@ -61,15 +67,16 @@ class Programs(harness.CliTest):
                            shell=True, check=True)
 
         def replies():
-            listed = self.run_cli("ls", self.db, "--topic", "gw/gw1/res/valve",
+            listed = self.run_cli("ls", self.db, "--topic", "gw/gw1/res/dose",
                                   "--state", "published", "-o", "jsonl")
             return len(listed.out.splitlines())
 
         # The broker discards a command that precedes the subscription.
         harness.wait_for(lambda: send() or replies() >= 2, "two replies")
-        process.communicate(b"\n", timeout=harness.DEADLINE_S)
+        process.terminate()
+        process.wait(timeout=harness.DEADLINE_S)
         self.assertEqual(process.returncode, 0, log())
-        self.assertEqual(self.sql("SELECT count(*) FROM valve_log"), [(1,)])
+        self.assertEqual(self.sql("SELECT count(*) FROM dose"), [(1,)])
 
 
 if __name__ == "__main__":
