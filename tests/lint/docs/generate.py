@@ -32,7 +32,7 @@ from option_rows import output  # noqa: E402
 
 sys.path.append(os.path.join(pages.ROOT, "port/backend"))
 from postbag_backend import counters  # noqa: E402
-from postbag_backend.cli import arguments,   # noqa: E402
+from postbag_backend.cli import arguments, queueing  # noqa: E402
 from postbag_backend.db import sqlite  # noqa: E402
 from postbag_backend.store import schema  # noqa: E402
 from postbag_backend.web import site  # noqa: E402
@@ -166,7 +166,7 @@ def errors():
 def send_codes():
     return table(("Code", "State"), *(
         (str(code), f"`{state}`")
-        for state, code in .EXIT_CODES.items() if code != 0))
+        for state, code in queueing.EXIT_CODES.items() if code != 0))
 
 
 def generated(postbag):
