@@ -69,7 +69,7 @@ class Running(Copy):
         """Leaves only the configuration, as after a factory reset."""
         ini = Path(self.folder, "gateway.ini")
         subprocess.run(
-            [rig.COMMAND, "setup", uri, "--offline", "--receipts", "--name",
+            [rig.COMMAND, "setup", uri, "--offline", "--remote", "--name",
              "gw1", "--mqtt-version", version, "--db", self.db_path,
              "-c", ini], check=True, stdout=subprocess.DEVNULL)
         ini.write_text(pages.edited(
@@ -98,6 +98,8 @@ class Running(Copy):
         rig.wait_for(lambda: "interval_s 1 gateway 1" in " ".join(
             self.call("settings", "gw1").split()), "the setting is confirmed")
         self.wait_message("data/reading", sensor="level", value=95)
+        # Postbag answers this request without the firmware's handler.
+        self.assertIn("pending", self.call("inspect", "gw1", "--wait"))
 
         # The valve stays open through a crash, and the alarm is not repeated.
         firmware.kill()
