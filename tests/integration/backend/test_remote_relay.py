@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: MIT
+"""Tests requests with mosquitto, real relays, and workers of this release and
+of 0.6.0."""
+import json
+import os
+import subprocess
+from pathlib import Path
+
+import backend
+import rig
+import test_settings
+from test_command import PROGRAM
+
+RELEASE_060 = "e9b54177"
+SECTION = """
+[consumer postbag]
+filter = gw/{name}/postbag/do/+
+identity = id
+reply_priority = 1
+"""
+HANDLER = """
+def note(db, message):
+    with open("handled", "a") as file:
+        print(message.topic, file=file)
+"""
+
+
+class Sqlite(test_settings.Case):
+    def setUp(self):
+        super().setUp()
+        self.use(os.path.abspath("backend.db"))
+
+    def verb(self, *words, **options):
+        return self.call(*words, "--db", self.place, **options)
+
+    def remote_relay(self, name, payloads, version=5):
+        relay = self.relay(
+            name, self.mosquitto.uri(), payloads,
+            f"receipt_topic = gw/{name}/receipts\nreceipt_s = 1\nkeep_s = 2d\n"
+            "max_attempts = 1",
+            f"mqtt_version = {version}" + SECTION.format(name=name))
+        relay.wait_err("subscribed")
+        return relay
+
+    def inspect_until(self, count, value):
+        def inspected():
+            given = json.loads(self.verb("inspect", "a", "-ojson"))
+            return given["counts"][count] == value and given
+        return rig.wait_for(inspected, f"{value} {count}")
+
+    def test_gateways_answer_before_their_mqtt_version_is_known(self):
+        self.remote_relay("a", [])
+        self.remote_relay("b", [], 4)
+        self.run_worker()
+        self.wait_rows("postbag_presence WHERE online", 2)
+        self.assertIn("2 answered", self.verb("resend", "*", "--since=1h"))
+        self.assertIn("2 answered", self.verb("requeue", "*", "--yes"))
+        self.assertEqual(self.sql("SELECT topic FROM postbag_message"), [])
+
+    def test_dead_messages_and_commands_are_found_and_ended(self):
+        Path("acl").write_text("topic readwrite gw/#\n")
+        self.mosquitto = self.broker(lines=("acl_file acl",))
+        self.run_worker()
+        self.remote_relay("a", ["1"])
+        dead = self.call("put", "a.db", "wg/a", "-m", "1",
+                         program=[rig.COMMAND]).strip()
+        self.verb("send", "a", "dose", "--wait", code=3)
+        self.inspect_until("dead", 1)
+        text = self.verb("inspect", "a")
+        for part in dead, "wg/a", "gw/a/cmd/dose", "exited with 65":
+            self.assertIn(part, text)
+        self.assertIn("requeued: 1", self.verb("requeue", "a"))
+        self.inspect_until("dead", 1)
+        self.assertIn("discarded: 1", self.verb("discard", "a", dead))
+        self.assertIn("dismissed: 1", self.verb("dismiss", "a"))
+        self.assertEqual(
+            self.inspect_until("dead", 0)["counts"]["dead_commands"], 0)
+
+    def released_worker(self, *words):
+        archive = subprocess.run(
+            ["git", "archive", "--prefix=old/", f"{RELEASE_060}:port/backend"],
+            cwd=backend.ROOT, capture_output=True)
+        if archive.returncode:
+            self.skipTest("release 0.6.0 is not in the git history")
+        subprocess.run(["tar", "-x"], input=archive.stdout, check=True)
+        Path("old/notes.py").write_text(HANDLER)
+        return self.run_worker(*words, program=["env", "-C", "old", *PROGRAM])
+
+    def test_worker_of_060_passes_on_neither_request_nor_reply(self):
+        self.released_worker("--consumer=old", "--handler=notes:note")
+        new = self.run_worker()
+        self.remote_relay("a", ["1"])
+        self.remote_relay("b", ["1"], 4)
+        self.wait_rows("postbag_message", 2)
+        self.assertIn("2 answered", self.verb("requeue", "*", "--yes"))
+        self.wait_confirmed(2)
+        new.end()
+
+        self.verb("resend", "a", "--timeout=0.01", code=6)
+        old = self.released_worker()
+        for name in "ab":
+            self.verb("send", name, "echo", "-m1", "--wait")
+        handled = Path("old/handled")
+        rig.wait_for(lambda: "gw/b/res" in handled.read_text(), "the reply")
+        self.assertEqual(sorted(handled.read_text().split()), [
+            "gw/a/data", "gw/a/res/backend", "gw/b/data", "gw/b/res/backend"])
+        self.assertIn("no worker has sent", self.result("requests").stderr)
+        old.end()
+        self.run_worker()
+        self.wait_rows("postbag_request WHERE state = 'answered'", 3)
+        self.wait_rows("postbag_message", 4)
+
+
+class Postgresql(Sqlite):
+    def setUp(self):
+        super().setUp()
+        self.use(self.url)
+
+
+if __name__ == "__main__":
+    rig.main()
