@@ -40,7 +40,11 @@ if(POSTBAG_WITH_TLS)
     ${CMAKE_CURRENT_SOURCE_DIR}/test_container_guide.py)
   set_tests_properties(docs_follow_containers PROPERTIES
     TIMEOUT 300 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
-  postbag_label(prove docs_follow_containers)
+  add_test(NAME docs_follow_fleet COMMAND ${Python3_EXECUTABLE} -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_fleet_guide.py)
+  set_tests_properties(docs_follow_fleet PROPERTIES
+    TIMEOUT 600 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
+  postbag_label(prove docs_follow_containers docs_follow_fleet)
 endif()
 
 # It is installed for tests/run --full.
