@@ -141,7 +141,8 @@ def _wrap(text: str, width: int, indent: str) -> list[str]:
     if _width(text) > len(text):  # textwrap counts each character as one
         width //= 2
     return textwrap.wrap(text, max(width, len(indent) + 1),
-                         initial_indent=indent, subsequent_indent=indent)
+                         initial_indent=indent, subsequent_indent=indent,
+                         break_on_hyphens=False)  # so that ids can be copied
 
 
 def _cell(name: str, value: Any) -> str:
