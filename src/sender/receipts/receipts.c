@@ -130,7 +130,8 @@ static int add_stored(struct receipts *r, const struct row *row, int is_owed)
         .asked_us = assume_asked_us(r, row),
         .weight = weight_of(r, postbag__row_bytes(row)),
         .lane = (uint8_t)row->priority,
-        .is_owed = is_owed != 0};
+        .is_owed = is_owed != 0,
+        .is_loaded = 1};
     int err = reserve_row(r);
 
     if (err == POSTBAG_OK)
@@ -373,7 +374,9 @@ static void apply_answer(struct receipts *r, int64_t now_us)
         } else if (row->state == RECEIPT_MISSING && is_due) {
             row->state = is_catching_up ? RECEIPT_MISSING : RECEIPT_LOST;
             row->due_us = now_us + RECEIPT_GRACE_US;
-            lost[row->lane] += is_catching_up ? 0 : row->weight;
+            /* An old loss, as after a restore, is no sign of congestion. */
+            if (!is_catching_up && !row->is_loaded)
+                lost[row->lane] += row->weight;
         }
     }
     postbag__unconfirmed_update(&r->list);

@@ -120,7 +120,7 @@ static void note_resending(struct receipts *r, struct receipt *lost)
             "the consumer lacks messages that the broker accepted;"
             " sending them again");
     lost->state = RECEIPT_RESENDING;
-    lost->is_asked = 0;
+    lost->is_asked = lost->is_loaded = 0;
     if (lost->resends < UINT16_MAX)
         lost->resends++;
     postbag__unconfirmed_update(&r->list);

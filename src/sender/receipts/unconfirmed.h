@@ -52,6 +52,8 @@ struct receipt {
     /* Set if the back end's current answer confirms this row. */
     unsigned is_confirmed : 1;
     unsigned is_owed : 1; /* it has a copy in outbox_owed */
+    /* It was loaded from the database, and has not been sent since. */
+    unsigned is_loaded : 1;
 };
 
 struct lane_receipts {

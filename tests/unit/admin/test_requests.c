@@ -52,7 +52,7 @@ static struct relay *start(struct bench *b)
     return bench_up(b);
 }
 
-static void deliver(struct bench *b, const char *prefix, int count)
+static void send_all(struct bench *b, const char *prefix, int count)
 {
     relay_put(&b->r, prefix, count);
     serve_s(&b->r, 20);
@@ -91,7 +91,7 @@ static void refuse(struct bench *b, int reason, int count)
     for (int i = 0; i < count; i++)
         sql_run(b->w.t.app,
             "INSERT INTO outbox(topic, payload) VALUES ('bad', 'secret')");
-    deliver(b, "good", 1);
+    send_all(b, "good", 1);
 }
 
 static void add_command(struct bench *b, const char *to, const char *state)
@@ -110,8 +110,8 @@ CASE(test_idle_relay_resends_what_the_server_lacks_and_reports_no_crash)
     b->r.options.lease_ms = 600000;
     struct relay *r = start(b);
 
-    deliver(b, "old", 30);
-    deliver(b, "new", 70);
+    send_all(b, "old", 30);
+    send_all(b, "new", 70);
     sql_run(consumer.db, "DELETE FROM wire WHERE topic GLOB 'new*'");
     ask(b, "resend", "{}");
     assert_string_equal(member("messages"), "100");
@@ -131,7 +131,7 @@ CASE(test_resend_takes_back_receipts_that_the_relay_has_not_saved)
 {
     b->r.options.ack_delay_ms = 60000;
     start(b);
-    deliver(b, "t", 5);
+    send_all(b, "t", 5);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT max(acked) FROM outbox_cursor"), 0);
     resend_since(b, 0);
@@ -141,7 +141,7 @@ CASE(test_resend_takes_back_receipts_that_the_relay_has_not_saved)
 CASE(test_resend_outlasts_a_kill_and_keep_s)
 {
     start(b);
-    deliver(b, "t", 300);
+    send_all(b, "t", 300);
     serve_s(&b->r, 60);
     restore_empty_server();
     ask(b, "resend", "{}");
@@ -156,24 +156,35 @@ CASE(test_resend_outlasts_a_kill_and_keep_s)
     assert_string_equal(member("purged"), "1");
 }
 
-CASE(test_long_resend_is_not_much_slower_than_the_first_delivery)
+/* The relay loads 10,000 unconfirmed rows at a time, so it finds more missing ones
+ * all the while. */
+CASE(test_long_resend_runs_at_over_half_of_bulk_rate_and_lets_alarms_pass)
 {
-    b->r.options.keep_s = 3600;
+    relay_put(&b->r, "t", 12000);
+    sql_run(b->w.t.app,
+        "UPDATE outbox_cursor SET (acked, sent_hi, settled_rows, delivered,"
+        " settled_bytes) = (SELECT 12000, 12000, 12000, 12000,"
+        " sum(length(topic) + length(payload)) FROM outbox) WHERE lane = 0");
+    b->r.options.keep_rows = 20000;
+    b->r.options.bulk_rate = 100;
     bench_up(b);
-    deliver(b, "t", 1500);
-    assert_int_equal(distinct_topics(), 1500);
-    restore_empty_server();
     ask(b, "resend", "{}");
-    serve_s(&b->r, 20);
-    assert_int_equal(distinct_topics(), 1500);
+    serve_s(&b->r, 10);
+    int64_t before = distinct_topics();
+    serve_s(&b->r, 15);
+    assert_in_range(distinct_topics() - before, 750, 1600);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, priority) VALUES ('alarm', '', 3)");
+    relay_run_ms(&b->r, 10);
+    assert_int_equal(count_of("got WHERE topic = 'alarm'"), 1);
 }
 
 CASE(test_since_leaves_out_all_but_a_window_of_the_earlier_messages)
 {
     start(b);
-    deliver(b, "old", 60);
+    send_all(b, "old", 60);
     int64_t backup_ms = wall_ms(b);
-    deliver(b, "new", 5);
+    send_all(b, "new", 5);
     resend_since(b, backup_ms);
     assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 5);
     assert_int_equal(count_of("got WHERE topic GLOB 'old*'"), WINDOW);
@@ -183,7 +194,7 @@ CASE(test_since_includes_an_old_message_that_was_delivered_late)
 {
     start(b);
     refuse(b, PAYLOAD_FORMAT_INVALID, 1);
-    deliver(b, "old", 60);
+    send_all(b, "old", 60);
     int64_t backup_ms = wall_ms(b);
     b->r.out->refuse_topic = NULL;
     ask(b, "requeue", "{}");
@@ -195,7 +206,7 @@ CASE(test_since_includes_an_old_message_that_was_delivered_late)
 CASE(test_since_includes_what_was_delivered_without_a_clock)
 {
     start(b);
-    deliver(b, "t", 60);
+    send_all(b, "t", 60);
     sql_run(b->w.t.app, "UPDATE outbox_acks SET at_ms = 1000");
     resend_since(b, wall_ms(b));
     assert_int_equal(distinct_topics(), 60);
@@ -237,7 +248,7 @@ CASE(test_discard_frees_a_key_and_a_resend_leaves_the_message_out)
     b->r.out->refuse_reason = NOT_AUTHORIZED;
     relay_put_key(&b->r, "bad", "k");
     relay_put_key(&b->r, "behind", "k");
-    deliver(b, "other", 1);
+    send_all(b, "other", 1);
     assert_int_equal(count_of("got WHERE topic = 'behind'"), 0);
     ask(b, "inspect", "{}");
     (void)snprintf(
