@@ -97,9 +97,11 @@ class Reference:
 
     def typed(self, node: Element, name_tag: str) -> str:
         kind = self.html(node.find("type"))
+        name = node.findtext(name_tag, "")
+        if "(*)" in kind:  # a callback
+            return kind.replace("(*)", f" (*{name})", 1)
         blank = "" if kind.endswith(("*", "&amp;")) else " "
-        return (kind + blank + node.findtext(name_tag, "")
-                + node.findtext("array", "")).strip()
+        return (kind + blank + name + node.findtext("array", "")).strip()
 
     def declaration(self, node: Element) -> str:
         kind = node.get("kind")
@@ -115,8 +117,7 @@ class Reference:
         is_long = len(node.findtext("definition", "") + rest) > MAX_LINE
         gap = "\n    " if is_long else ""
         parameters = f",{gap or ' '}".join(
-            self.typed(each, "declname") + self.html(each.find("argsstring"))
-            for each in node.findall("param"))
+            self.typed(each, "declname") for each in node.findall("param"))
         return f"{start}({gap}{parameters}){rest.rpartition(')')[2]}"
 
     def entry(self, item: Element) -> str:
