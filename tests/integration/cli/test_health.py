@@ -29,7 +29,8 @@ class Health(RelayCase):
         relay = self.relay(self.port, more=HEALTH)
         health = self.retained(state="online", dead=1, paused=False)
         self.assertEqual(list(health), [
-            "state", "dest", "time", "interval_s", "paused", "stalled", "held",
+            "state", "dest", "time", "release",
+            "interval_s", "paused", "stalled", "held",
             "dead", "pending", "pending_bytes", "oldest_age_s", "delivered",
             "dropped", "problems"])
         relay.kill()
