@@ -48,11 +48,11 @@ static void measure_rate(struct live *l, int64_t now_us, uint32_t delivered)
 __attribute__((format(printf, 2, 3))) static void append(
     struct live *l, const char *format, ...)
 {
-    size_t len = strlen(l->text);
+    size_t len = strlen(l->file);
     va_list args;
 
     va_start(args, format);
-    (void)vsnprintf(l->text + len, sizeof(l->text) - len, format, args);
+    (void)vsnprintf(l->file + len, sizeof(l->last) - len, format, args);
     va_end(args);
 }
 
@@ -81,8 +81,8 @@ static const char *or_empty(const char *text)
     LIST(NUMBER_FORMAT, NUMBER_FORMAT, TEXT_FORMAT) \
     LIST(NUMBER_ARG, FLAG_ARG, TEXT_ARG)
 
-/* Formats the facts into l->text.  The text has no timestamp, so it changes only
- * when the facts do. */
+/* Formats the facts into l->file.  The text has no timestamp, so it changes only
+ * when the facts do.  The writer thread must be idle. */
 static void describe(struct live *l, struct live_facts *f)
 {
 #define KEY(name, meaning) #name "\0"
@@ -91,7 +91,7 @@ static void describe(struct live *l, struct live_facts *f)
     static const uint16_t offsets[] = {POSTBAG_STATS_MAP(OFFSET)};
     const char *name = POSTBAG_STATS_MAP(KEY);
 
-    l->text[0] = '\0';
+    l->file[0] = '\0';
     append(l, "boot=%s\nrole=%s\n", l->boot, f->is_owner ? "owner" : "standby");
     append(l, FORMAT_AND_ARGS(LIVE_FIRST_VALUES));
     for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
@@ -205,16 +205,16 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     measure_rate(l, now_us, facts->stats.delivered);
     facts->rate_delivered_milli = l->rate_milli;
     describe(l, facts);
-    if (strcmp(l->text, l->last) == 0 &&
+    if (strcmp(l->file, l->last) == 0 &&
         (!l->has_heartbeat || now_us < l->heartbeat_us))
         return;
     l->heartbeat_us = now_us + HEARTBEAT_US;
+    memcpy(l->last, l->file, sizeof(l->last));
     (void)snprintf(l->file, sizeof(l->file),
         "mono_ms=%lld\n%sbytes_sent=%llu\nbytes_received=%llu\n",
-        (long long)(now_us / 1000), l->text,
+        (long long)(now_us / 1000), l->last,
         (unsigned long long)facts->bytes_sent,
         (unsigned long long)facts->bytes_received);
-    memcpy(l->last, l->text, sizeof(l->last));
     l->next_us = now_us + EVERY_US;
     if (l->writer != NULL) {
         l->is_writing = 1;

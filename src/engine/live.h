@@ -51,7 +51,7 @@ struct live {
     const struct postbag_port *port;
     const char *db_path; /* borrowed */
     char path[320];
-    char text[LIVE_BYTES], last[LIVE_BYTES];
+    char last[LIVE_BYTES];
     char boot[33];
     int64_t next_us; /* earliest time for the next write */
     /* The number of delivered messages when the current measurement of the delivery
