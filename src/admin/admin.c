@@ -313,8 +313,6 @@ static int bound_wal(
     struct postbag_admin *a, struct db *second, int64_t most_frames)
 {
     int64_t in_wal = 0;
-    int frames;
-    int done;
     int err = postbag__wal_frames(&a->db, &in_wal);
 
     if (err != POSTBAG_OK || in_wal < most_frames)
@@ -322,7 +320,7 @@ static int bound_wal(
     err = postbag__begin(&a->db, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__checkpoint(second, &frames, &done);
+    err = postbag__checkpoint(second, NULL, NULL);
     postbag__rollback(&a->db);
     if (err == POSTBAG_EBUSY)
         return POSTBAG_OK;

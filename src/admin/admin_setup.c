@@ -149,14 +149,6 @@ struct layout {
     int is_begun;
 };
 
-static int checkpoint(struct layout *l)
-{
-    int frames;
-    int done;
-
-    return postbag__checkpoint(&l->db, &frames, &done);
-}
-
 static int insert_batch(struct layout *l)
 {
     int err = SQL_RUN(&l->db,
@@ -165,7 +157,7 @@ static int insert_batch(struct layout *l)
         " SELECT zeroblob(?2) FROM n",
         SQL_INT(l->rows), SQL_INT(OVERFLOW_PAGES * l->page_size));
 
-    return err == POSTBAG_OK ? checkpoint(l) : err;
+    return err == POSTBAG_OK ? postbag__checkpoint(&l->db, NULL, NULL) : err;
 }
 
 static int delete_batch(struct layout *l)
@@ -175,7 +167,7 @@ static int delete_batch(struct layout *l)
         " (SELECT rowid FROM outbox_filler LIMIT ?1)",
         SQL_INT(l->batch));
 
-    return err == POSTBAG_OK ? checkpoint(l) : err;
+    return err == POSTBAG_OK ? postbag__checkpoint(&l->db, NULL, NULL) : err;
 }
 
 /* Sets l->missing to the number of pages by which the database must grow to reach
@@ -283,7 +275,7 @@ static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
     int err = SQL_GET(&l->db, "PRAGMA page_size", SQL_TO(&l->page_size));
 
     if (err == POSTBAG_OK)
-        err = checkpoint(l);
+        err = postbag__checkpoint(&l->db, NULL, NULL);
     if (err == POSTBAG_OK)
         err = count_pages(l, db_bytes);
     if (err != POSTBAG_OK)

@@ -12,6 +12,7 @@
 #include "db/db_meta_keys.h"
 #include "db/failed_sync.h"
 #include "db/fault.h"
+#include "db/file_format.h"
 #include "db/query.h"
 #include "db/transaction.h"
 #include "postbag/port.h"
@@ -130,19 +131,10 @@ int postbag__wal_prepared(struct db *db, int64_t *bytes_out)
 
 int postbag__wal_set_prepared(struct db *db, int64_t bytes)
 {
-    char sql[128];
-
-    (void)snprintf(sql, sizeof(sql),
+    return SQL_RUN(db,
         "REPLACE INTO main.outbox_meta(key, value)"
-        " VALUES ('" META_WAL_PREPARED_BYTES "', %lld)",
-        (long long)bytes);
-    return postbag__exec(db, sql);
-}
-
-static uint32_t big_endian(const unsigned char *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 |
-           p[3];
+        " VALUES ('" META_WAL_PREPARED_BYTES "', ?1)",
+        SQL_INT(bytes));
 }
 
 /* Reads the database's size in pages from the WAL's last frame.  Returns 0 if that
@@ -157,7 +149,7 @@ static int64_t pages_by_wal(struct db *db, int64_t page_size, int64_t frames)
     if (wal == NULL || frames == 0 ||
         wal->pMethods->xRead(wal, pages, sizeof(pages), at) != SQLITE_OK)
         return 0;
-    return big_endian(pages);
+    return postbag__format_u32(pages);
 }
 
 /*
@@ -479,9 +471,9 @@ int postbag__wal_ends_with_commit(struct db *db)
         return 0;
     committed = db->guard.index[INDEX_MAX_FRAME];
     return wal->pMethods->xRead(wal, header, sizeof(header), 0) == SQLITE_OK &&
-           is_page_size(big_endian(header + 8)) &&
-           is_current_frame(wal, header, big_endian(header + 8), committed) ==
-               0;
+           is_page_size(postbag__format_u32(header + 8)) &&
+           is_current_frame(
+               wal, header, postbag__format_u32(header + 8), committed) == 0;
 }
 
 int postbag__wal_frames(struct db *db, int64_t *out)
@@ -506,7 +498,7 @@ int postbag__wal_frames(struct db *db, int64_t *out)
     rc = wal->pMethods->xRead(wal, header, sizeof(header), 0);
     if (rc != SQLITE_OK)
         return postbag__db_fault(db, rc);
-    page_size = big_endian(header + 8);
+    page_size = postbag__format_u32(header + 8);
     if (is_page_size(page_size))
         *out = count_frames(
             wal, header, page_size, (size - 32) / ((int64_t)page_size + 24));

@@ -27,7 +27,7 @@ POSTBAG_CHECK int postbag__pin_slim(struct db *db);
 POSTBAG_CHECK int postbag__sync_wal(struct db *db);
 /*
  * Runs a PASSIVE checkpoint. *frames_out gets the number of frames in the WAL,
- * and *done_out the number copied to the database file.
+ * and *done_out the number copied to the database file.  Both may be NULL.
  */
 POSTBAG_CHECK int postbag__checkpoint(
     struct db *db, int *frames_out, int *done_out);

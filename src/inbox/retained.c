@@ -201,7 +201,7 @@ struct topic {
     uint8_t key[SHA256_BYTES];
     uint8_t message[SHA256_BYTES];
     int exists;
-    int is_same;
+    int64_t is_same;
     /* The inbox's newest arrival number at the time when the topic's last retained
      * message was recorded. */
     int64_t arrival;
@@ -229,19 +229,14 @@ static void hash_message(
 
 static int read_topic(struct db *db, struct topic *t)
 {
-    struct stmt s;
-    int found = SQL_SELECT(db, &s,
+    int found = SQL_FIND(db,
         "SELECT max(CAST(substr(value, 1, 16) AS INTEGER), 0),"
         " substr(value, 17, 32) = " MESSAGE_HASH
         " FROM main.outbox_meta WHERE key = " TOPIC_KEY,
-        SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES));
+        SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES),
+        SQL_TO(&t->arrival), SQL_TO(&t->is_same));
 
-    if (found == 1) {
-        t->exists = 1;
-        t->arrival = postbag__col_i64(&s, 0);
-        t->is_same = postbag__col_i64(&s, 1) != 0;
-    }
-    postbag__finish(&s);
+    t->exists = found == 1;
     return found < 0 ? found : POSTBAG_OK;
 }
 

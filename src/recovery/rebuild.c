@@ -244,10 +244,8 @@ static int compose_insert(struct copy *c, const char *table)
         SQL_TEXT(table));
 
     if (err == POSTBAG_OK) {
-        const char *sql = postbag__col_text(&s, 0);
-
         c->columns = (int)postbag__col_i64(&s, 1);
-        c->insert = sql == NULL ? NULL : postbag__copy(sql);
+        c->insert = postbag__copy(postbag__col_text(&s, 0));
         if (c->insert == NULL)
             err = postbag__fail(&c->db->fault, POSTBAG_ENOMEM, "out of memory");
     }

@@ -205,37 +205,17 @@ static const struct table tables[] = {
 /* Large enough for every table's query.  A truncated query would fail to run. */
 enum { SQL_SIZE = 4096 };
 
-static void append(char sql[SQL_SIZE], const char *text)
-{
-    size_t used = strlen(sql);
-
-    (void)snprintf(sql + used, SQL_SIZE - used, "%s", text);
-}
-
-static void append_never(char sql[SQL_SIZE], const struct never *n)
-{
-    append(sql, " WHEN ");
-    append(sql, n->when);
-    append(sql, " THEN '");
-    append(sql, n->column);
-    append(sql, " cannot be ' || substr(quote(");
-    append(sql, n->column);
-    append(sql, "), 1, 60)");
-}
-
 static void write_query(char sql[SQL_SIZE], const struct table *t)
 {
-    sql[0] = '\0';
-    append(sql, "SELECT ");
-    append(sql, t->dest);
-    append(sql, ", ifnull(");
-    append(sql, t->row);
-    append(sql, ", '') || why FROM (SELECT *, CASE");
-    for (size_t i = 0; i < t->count; i++)
-        append_never(sql, &t->nevers[i]);
-    append(sql, " END AS why FROM ");
-    append(sql, t->from);
-    append(sql, ") WHERE why NOT NULL");
+    (void)snprintf(sql, SQL_SIZE,
+        "SELECT %s, ifnull(%s, '') || why FROM (SELECT *, CASE", t->dest,
+        t->row);
+    for (const struct never *n = t->nevers; n < t->nevers + t->count; n++)
+        (void)snprintf(sql + strlen(sql), SQL_SIZE - strlen(sql),
+            " WHEN %s THEN '%s cannot be ' || substr(quote(%s), 1, 60)",
+            n->when, n->column, n->column);
+    (void)snprintf(sql + strlen(sql), SQL_SIZE - strlen(sql),
+        " END AS why FROM %s) WHERE why NOT NULL", t->from);
 }
 
 void postbag__verify_no_message(char sql[VERIFY_NO_MESSAGE])

@@ -16,7 +16,6 @@ void postbag__event_clear(struct event *e)
     postbag__free(e->properties);
     postbag__free(e->correlation);
     postbag__arena_free(&e->text);
-    memset(&e->text, 0, sizeof(e->text));
     e->properties = NULL;
     e->correlation = NULL;
     e->stable = NULL;
