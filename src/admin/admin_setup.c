@@ -13,6 +13,7 @@
 #include "admin/admin.h"
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/side_file.h"
 #include "db/db.h"
 #include "db/padding.h"
@@ -194,9 +195,7 @@ static int pages_needed(struct layout *l, int64_t *out)
     int err = postbag__wal_bytes(&l->db, &wal);
 
     wal /= l->page_size + FRAME_HEADER;
-    *out = l->missing > batch - l->spare ? l->missing : batch - l->spare;
-    if (*out < 0)
-        *out = 0;
+    *out = greater(greater(l->missing, batch - l->spare), 0);
     *out += MORE_PAGES + (wal < batch ? batch - wal : 0);
     if (!l->is_begun)
         l->needed_mib = *out / (MIB / l->page_size) + 1;
@@ -245,8 +244,7 @@ static int fill(
         if (err != POSTBAG_OK || l->missing <= 0)
             break;
         l->rows = 1 + (l->missing + l->spare) / OVERFLOW_PAGES;
-        if (l->rows > l->batch)
-            l->rows = l->batch;
+        l->rows = lesser(l->rows, l->batch);
         err = check_free_space(l, c);
     }
     return err;

@@ -4,6 +4,8 @@
  * start at once, as after a power cut. */
 #include "base/backoff.h"
 
+#include "base/lesser.h"
+
 static uint32_t ceiling(uint32_t failures, uint32_t base_ms, uint32_t cap_ms)
 {
     uint64_t top = base_ms;
@@ -26,9 +28,6 @@ uint32_t postbag__backoff_ms(
 int64_t postbag__lock_pause_us(int64_t quiet_us)
 {
     enum { LEAST_US = 2 * 1000, MOST_US = 250 * 1000 };
-    int64_t pause_us = quiet_us / 8;
 
-    if (pause_us < LEAST_US)
-        return LEAST_US;
-    return pause_us < MOST_US ? pause_us : MOST_US;
+    return lesser(greater(quiet_us / 8, LEAST_US), MOST_US);
 }

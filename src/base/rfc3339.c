@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "base/lesser.h"
+
 enum { DAY_S = 86400 };
 
 struct date {
@@ -51,14 +53,12 @@ void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
 {
     static const int64_t latest = 253402300799999;   /* the end of year 9999 */
     static const int64_t earliest = -62135596800000; /* the start of year 1 */
-    int64_t ms = wall_ms > latest ? latest : wall_ms;
+    int64_t ms = greater(lesser(wall_ms, latest), earliest);
     int64_t s;
     int64_t days;
     unsigned clock;
     struct date d;
 
-    if (ms < earliest)
-        ms = earliest;
     s = floor_divide(ms, 1000);
     days = floor_divide(s, DAY_S);
     clock = (unsigned)(s - days * DAY_S);

@@ -177,8 +177,7 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     /* sweep() deletes our records of the retained values that the broker did
      * not send.  Wait SWEEP_US first, because the broker may only have paused,
      * and may still send those values. */
-    if (peer->sweep_us < end_us + SWEEP_US)
-        peer->sweep_us = end_us + SWEEP_US;
+    peer->sweep_us = greater(peer->sweep_us, end_us + SWEEP_US);
     if (stored_us >= peer->sweep_us)
         sweep(r, peer, now_us);
     return peer->sweep_us > now_us ? peer->sweep_us : INT64_MAX;

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/lesser.h"
 #include "db/wal.h"
 #include "postbag/port.h"
 
@@ -29,9 +30,7 @@ static void plan(struct watch *w, int64_t now_us, int moved)
         w->until_us = 0;
     if (now_us < w->until_us) {
         w->next_us = now_us + w->step_us;
-        w->step_us *= 2;
-        if (w->step_us > LAST_STEP_US)
-            w->step_us = LAST_STEP_US;
+        w->step_us = lesser(2 * w->step_us, LAST_STEP_US);
         return;
     }
     w->next_us = now_us + w->poll_us;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/repair.h"
 
+#include "base/lesser.h"
 #include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/ledger.h"
@@ -238,8 +239,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         postbag__recovery_postpone(check, now_us + BUSY_US);
         return err;
     }
-    if (newest < r->witness->noted)
-        newest = r->witness->noted;
+    newest = greater(newest, r->witness->noted);
     err =
         postbag__recovery_run(check, r->ctx->db, r->ctx->shared, newest, &done);
     r->has_check_failed = err != POSTBAG_OK && err != POSTBAG_EBUSY;

@@ -2,6 +2,8 @@
 /* See alarm.h.  Runs on the engine's thread. */
 #include "maintenance/alarm.h"
 
+#include "base/lesser.h"
+
 enum { CHECK_US = 100 * 1000, DISK_US = 1000 * 1000 };
 /* A pressure level ends only when the fill has fallen this far below the level's
  * threshold.  The unit is thousandths, so the level of 80 % ends below 75 %. */
@@ -30,13 +32,6 @@ int postbag__alarm_init(
                : postbag__gauge_init(&a->gauge, db, config->port);
 }
 
-static int64_t largest(const struct postbag_pressure *p)
-{
-    int64_t fill = p->rows_fill > p->bytes_fill ? p->rows_fill : p->bytes_fill;
-
-    return p->free_fill > fill ? p->free_fill : fill;
-}
-
 /* Returns 1 if it is time to check the pressure.  A check is due every DISK_US even
  * if the database has not changed, because other programs can fill the disk too. */
 static int is_time(const struct alarm *a, int64_t now_us)
@@ -62,7 +57,8 @@ int postbag__alarm_step(struct alarm *a, int64_t now_us, int did_change)
     if (err != POSTBAG_OK)
         return err;
     a->is_due = 0;
-    level = postbag__alarm_level(a->level, largest(&p));
+    level = postbag__alarm_level(
+        a->level, greater(greater(p.rows_fill, p.bytes_fill), p.free_fill));
     if (level == a->level)
         return POSTBAG_OK;
     a->level = level;

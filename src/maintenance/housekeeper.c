@@ -389,7 +389,6 @@ int64_t postbag__housekeeper_deadline(const struct housekeeper *h)
     if (h->lock == NULL)
         return h->lock_us < at ? h->lock_us : at;
     for (int i = 0; i < JOB_COUNT; i++)
-        if (deadline_of(h, i) < at)
-            at = deadline_of(h, i);
+        at = lesser(at, deadline_of(h, i));
     return at;
 }

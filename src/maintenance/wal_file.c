@@ -2,6 +2,7 @@
 /* See wal_file.h. */
 #include "maintenance/wal_file.h"
 
+#include "base/lesser.h"
 #include "db/write_turn.h"
 
 enum {
@@ -32,10 +33,8 @@ void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
     int64_t bytes = USUAL_CHECKPOINTS * (int64_t)checkpoint_frames *
                     (c->page_size + FRAME_HEADER_BYTES);
 
-    if (bytes < WAL_PREPARED_DEFAULT_BYTES)
-        bytes = WAL_PREPARED_DEFAULT_BYTES;
-    if (bytes < space->prepared_wal_bytes)
-        bytes = space->prepared_wal_bytes;
+    bytes = greater(bytes, WAL_PREPARED_DEFAULT_BYTES);
+    bytes = greater(bytes, space->prepared_wal_bytes);
     *w = (struct wal_file){.checkpointer = c,
         .space = space,
         .usual_bytes = bytes + bytes / 8,

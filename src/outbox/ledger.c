@@ -2,6 +2,7 @@
 /* Corrects a destination's counters after rows were lost or cursors were moved. */
 #include "outbox/ledger.h"
 
+#include "base/lesser.h"
 #include "outbox/lost_store.h"
 #include "schema/schema.h"
 
@@ -98,11 +99,6 @@ static int measure(const struct dest *dest, struct deficit *out)
     /* clang-format on */
 }
 
-static int64_t positive(int64_t n)
-{
-    return n > 0 ? n : 0;
-}
-
 /* Balances the ledger by adding the deficit `d` to its counters.  Missing rows
  * count as dropped.
  *
@@ -115,8 +111,8 @@ static int count(const struct dest *dest, const struct deficit *d)
         " settled_bytes = settled_bytes + ?3, dropped = dropped + ?4,"
         " replayed = replayed + ?5 WHERE dest = ?1 AND lane = 0",
         SQL_TEXT(dest->name), SQL_INT(d->rows), SQL_INT(d->bytes),
-        SQL_INT(positive(d->rows) + positive(d->held)),
-        SQL_INT(positive(-d->rows) + positive(-d->held)));
+        SQL_INT(greater(d->rows, 0) + greater(d->held, 0)),
+        SQL_INT(greater(-d->rows, 0) + greater(-d->held, 0)));
 }
 
 /* Returns the part of `gap` that was still pending: its seqs above the cursor
@@ -126,7 +122,7 @@ static struct lost pending_in(const struct gap *gap, int64_t acked)
     struct lost lost = {
         .lo = gap->lo > acked ? gap->lo : acked + 1, .hi = gap->hi};
 
-    lost.n = positive(lost.hi - lost.lo + 1);
+    lost.n = greater(lost.hi - lost.lo + 1, 0);
     return lost;
 }
 
@@ -145,7 +141,7 @@ static int record_log(const struct dest *dest, const struct deficit *d,
     struct lost all = {.lo = 1,
         .hi = d->put,
         .n = d->rows,
-        .bytes = positive(d->bytes),
+        .bytes = greater(d->bytes, 0),
         .is_replay = 1};
     int64_t named = 0;
     int err = POSTBAG_OK;
@@ -203,7 +199,7 @@ int postbag__ledger_fix(struct db *db, const char *name, struct ledger_fix *fix)
         err = count(&dest, &d);
     if (err == POSTBAG_OK)
         err = record(&dest, &d, fix);
-    fix->lost += positive(d.rows) + positive(d.held);
+    fix->lost += greater(d.rows, 0) + greater(d.held, 0);
     return err;
 }
 

@@ -13,6 +13,7 @@
 #include "outbox/purge_store.h"
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/gauge.h"
 #include "schema/fragments.h"
@@ -107,8 +108,7 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
     *limit = settled;
     if (err == POSTBAG_OK && p->keep_ms > 0)
         err = find_expired(db, p, lane, now, limit);
-    if (*limit > settled - p->keep_rows)
-        *limit = settled - p->keep_rows;
+    *limit = lesser(*limit, settled - p->keep_rows);
     return err;
 }
 
@@ -267,16 +267,14 @@ static int find_limits(
         err = find_limit(db, p, lane, now, &limits[lane]);
         if (err == POSTBAG_OK && has_receipts)
             err = keep_unconfirmed(db, p, lane, &limits[lane]);
-        if (limits[lane] > highest)
-            highest = limits[lane];
+        highest = greater(highest, limits[lane]);
     }
     if (err == POSTBAG_OK && p->takes_newest)
         err = write_total(db, highest);
     if (err == POSTBAG_OK)
         err = find_end(db, &end);
     for (int lane = 0; lane < LANES; lane++)
-        if (limits[lane] > end)
-            limits[lane] = end;
+        limits[lane] = lesser(limits[lane], end);
     return err;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/db.h"
 #include "db/header_mask.h"
 #include "db/write_turn.h"
@@ -20,9 +21,7 @@ void postbag__recovery_suspect(struct recovery *r, int64_t now_us)
 {
     if (r->due_us != 0)
         return;
-    r->due_us = now_us + FIRST_US;
-    if (r->due_us < r->last_us + r->pause_us)
-        r->due_us = r->last_us + r->pause_us;
+    r->due_us = greater(now_us + FIRST_US, r->last_us + r->pause_us);
     if (now_us - r->last_us > longest_pause_us)
         r->pause_us = 0;
 }
@@ -345,8 +344,7 @@ static void plan(struct recovery *r, int64_t now_us, int err)
     }
     r->last_us = now_us;
     r->pause_us = r->pause_us == 0 ? 2 * (int64_t)FIRST_US : 2 * r->pause_us;
-    if (r->pause_us > longest_pause_us)
-        r->pause_us = longest_pause_us;
+    r->pause_us = lesser(r->pause_us, longest_pause_us);
     r->due_us = err == POSTBAG_OK ? 0 : now_us + r->pause_us;
     if (err == POSTBAG_OK)
         r->has_dropped = r->is_unbalanced = 0;

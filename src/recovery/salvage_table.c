@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "db/db.h"
 #include "db/stand_in.h"
@@ -349,10 +350,8 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
         w->is_out_of_order = 1;
     x->last = key;
     x->taken = 1;
-    if (key < w->lowest)
-        w->lowest = key;
-    if (key > w->highest)
-        w->highest = key;
+    w->lowest = lesser(w->lowest, key);
+    w->highest = greater(w->highest, key);
     err = write_row(w, s);
     if (err != 0)
         return err < 0 ? err : POSTBAG_OK;
@@ -547,9 +546,7 @@ static int search_between(
     confirm_stop(w, 1, down);
     if (!w->is_out_of_order && !w->is_doubtful && lo < hi)
         return search(w, lo + up->taken, hi - down->taken);
-    if (w->lowest < lo)
-        lo = w->lowest;
-    return search(w, lo, w->highest > hi ? w->highest : hi);
+    return search(w, lesser(w->lowest, lo), greater(w->highest, hi));
 }
 
 static int copy_by_rowid(struct walk *w)
