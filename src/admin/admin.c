@@ -16,6 +16,7 @@
 #include "db/db.h"
 #include "db/write_turn.h"
 #include "disk/disk.h"
+#include "outbox/dest_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
 #include "outbox/writer.h"
@@ -197,17 +198,7 @@ int postbag_admin_losses(
 int postbag_admin_destinations(struct postbag_admin *a,
     int (*each)(void *ctx, const char *name), void *ctx)
 {
-    struct stmt s;
-    int err =
-        SQL_SELECT(&a->db, &s, "SELECT name FROM outbox_dest ORDER BY name");
-
-    for (; err == 1; err = postbag__row(&s)) {
-        err = each(ctx, postbag__col_string(&s, 0));
-        if (err != 0)
-            break;
-    }
-    postbag__finish(&s);
-    return err;
+    return postbag__dest_each(&a->db, each, ctx);
 }
 
 int postbag_admin_live_path(struct postbag_admin *a, const char *run_dir,
@@ -324,8 +315,7 @@ static int bound_wal(
     postbag__rollback(&a->db);
     if (err == POSTBAG_EBUSY)
         return POSTBAG_OK;
-    return err == POSTBAG_OK ? err
-                             : postbag__pass(&a->db.fault, &second->fault);
+    return postbag__db_pass(&a->db, second, err);
 }
 
 static int open_second(struct postbag_admin *a, struct db *second)
@@ -333,8 +323,7 @@ static int open_second(struct postbag_admin *a, struct db *second)
     int err = postbag__db_open(second, postbag__db_path(&a->db),
         DB_WRITE | a->db.traits, DB_NORMAL, a->db.busy_ms);
 
-    return err == POSTBAG_OK ? err
-                             : postbag__pass(&a->db.fault, &second->fault);
+    return postbag__db_pass(&a->db, second, err);
 }
 
 /*
@@ -515,9 +504,8 @@ static int empty_wal(struct postbag_admin *a, struct db *second)
         return err;
     postbag__set_lock_wait(second, 0);
     err = postbag__wal_truncate(second);
-    return err == POSTBAG_OK || err == POSTBAG_EBUSY
-               ? POSTBAG_OK
-               : postbag__pass(&a->db.fault, &second->fault);
+    return err == POSTBAG_EBUSY ? POSTBAG_OK
+                                : postbag__db_pass(&a->db, second, err);
 }
 
 /* Purges up to `left` settled rows, in batches.  If disk space is short:

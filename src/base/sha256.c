@@ -109,6 +109,11 @@ void postbag__sha256_field(struct sha256 *h, const void *bytes, size_t len)
     postbag__sha256_add(h, bytes, len);
 }
 
+void postbag__sha256_text(struct sha256 *h, const char *text)
+{
+    postbag__sha256_field(h, text, text == NULL ? 0 : strlen(text));
+}
+
 void postbag__sha256_end(struct sha256 *h, uint8_t out[SHA256_BYTES])
 {
     static const uint8_t padding[64] = {0x80};

@@ -20,6 +20,8 @@ void postbag__sha256_add(struct sha256 *h, const void *bytes, size_t len);
  * fields ("ab", "c") and ("a", "bc") give different hashes.  For an empty field,
  * `bytes` may be NULL. */
 void postbag__sha256_field(struct sha256 *h, const void *bytes, size_t len);
+/* Adds a text as a field.  NULL counts as an empty text. */
+void postbag__sha256_text(struct sha256 *h, const char *text);
 void postbag__sha256_end(struct sha256 *h, uint8_t out[SHA256_BYTES]);
 /* Hashes a single buffer. */
 void postbag__sha256(const void *bytes, size_t len, uint8_t out[SHA256_BYTES]);

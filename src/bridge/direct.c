@@ -18,12 +18,12 @@ struct direct_message {
 int direct_add(struct direct *d, const struct postbag_frame *f,
     const struct postbag_property *extra)
 {
-    size_t bytes = sizeof(struct direct_message) + frame_bytes(f);
+    size_t bytes = sizeof(struct direct_message) + postbag__frame_bytes(f);
     struct direct_message *m = postbag__alloc(bytes);
 
     if (m == NULL)
         return POSTBAG_ENOMEM;
-    struct postbag_property *spare = frame_copy(&m->frame, m + 1, f);
+    struct postbag_property *spare = postbag__frame_copy(&m->frame, m + 1, f);
     if (extra != NULL) {
         (void)snprintf(m->extra, sizeof(m->extra), "%s", extra->value);
         *spare = (struct postbag_property){extra->name, m->extra};

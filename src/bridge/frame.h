@@ -5,7 +5,7 @@
 #define POSTBAG_SRC_BRIDGE_FRAME_H
 
 #include "base/jsonobject.h"
-#include "postbag/transport.h"
+#include "mqtt/frame_copy.h"
 
 /* VIA is the name of a user property by which we recognise a message that we
  * forwarded to the remote broker.  Its value is the start of our stream id.
@@ -33,14 +33,6 @@ enum { MARK_BYTES = 17 };
 void frame_mark(
     const struct postbag_frame *f, const char *db_path, char out[MARK_BYTES]);
 int frame_has_mark(const struct postbag_frame *f, const char *db_path);
-
-/* Returns the size of the `space` that frame_copy needs for this frame. */
-size_t frame_bytes(const struct postbag_frame *f);
-/* Copies *f to *to.  The data that *f points to is copied into `space`, which must
- * be aligned for a pointer.  Returns a pointer to an unused element after the
- * copied properties, where the caller may add one more property. */
-struct postbag_property *frame_copy(
-    struct postbag_frame *to, void *space, const struct postbag_frame *f);
 
 /* Hashes the topic and the payload. */
 uint64_t frame_hash(const struct postbag_frame *f);

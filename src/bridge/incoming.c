@@ -231,9 +231,9 @@ static struct incoming *copy_with_properties(struct bridge_context *ctx,
         texts = list[i].value + strlen(list[i].value) + 1;
     }
     f.properties = list;
-    struct incoming *m = postbag__alloc(sizeof(*m) + frame_bytes(&f));
+    struct incoming *m = postbag__alloc(sizeof(*m) + postbag__frame_bytes(&f));
     if (m != NULL)
-        *frame_copy(&m->frame, m + 1, &f) =
+        *postbag__frame_copy(&m->frame, m + 1, &f) =
             (struct postbag_property){MARK, m->mark};
     if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, r, f.topic)) {
         frame_mark(&f, postbag__db_path(&ctx->store.db), m->mark);

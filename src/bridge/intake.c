@@ -336,13 +336,13 @@ static void store_all(struct intake *in)
 static struct arrival *arrival_new(
     struct intake *in, const struct postbag_frame *f, unsigned qos)
 {
-    size_t bytes = sizeof(struct arrival) + frame_bytes(f);
+    size_t bytes = sizeof(struct arrival) + postbag__frame_bytes(f);
     struct arrival *a = postbag__alloc(bytes);
 
     if (a == NULL)
         return NULL;
     *a = (struct arrival){.hash = frame_hash(f), .bytes = bytes, .qos = qos};
-    (void)frame_copy(&a->frame, a + 1, f);
+    (void)postbag__frame_copy(&a->frame, a + 1, f);
     unsigned is_replay;
     unsigned filter =
         in->transport->ops->arrived_filter(in->transport, &is_replay);

@@ -684,3 +684,9 @@ int postbag__db_demand_traits(struct db *db, unsigned traits)
             "option sector_padding: open your connection as file:PATH?psow=0");
     return POSTBAG_OK;
 }
+
+int postbag__db_meta(struct db *db, const char *key, int64_t *out)
+{
+    return SQL_GET(db, "SELECT (SELECT value FROM outbox_meta WHERE key = ?1)",
+        SQL_TEXT(key), SQL_TO(out));
+}

@@ -97,4 +97,8 @@ const char *postbag__db_library_name(void); /* such as "3.40.1" */
 POSTBAG_CHECK int postbag__db_pragma(
     struct db *db, const char *pragma, int64_t *out);
 
+/* Reads an integer from the table outbox_meta.  A missing key reads as 0. */
+POSTBAG_CHECK int postbag__db_meta(
+    struct db *db, const char *key, int64_t *out);
+
 #endif

@@ -134,6 +134,11 @@ int postbag__db_fault(struct db *db, int rc)
     return postbag__db_fault_at(db, rc, NULL);
 }
 
+int postbag__db_pass(struct db *db, const struct db *from, int err)
+{
+    return err >= 0 ? err : postbag__pass(&db->fault, &from->fault);
+}
+
 int postbag__db_last(struct db *db)
 {
     return postbag__db_fault(db, sqlite3_errcode(db->handle));

@@ -25,4 +25,8 @@ void postbag__db_name_file(struct db *db, const char *path, int errnum);
  * write. */
 POSTBAG_CHECK int postbag__db_check_access(struct db *db);
 
+/* Passes on the result of a call on the connection `from`.  If `err` is an error,
+ * this copies that connection's fault to `db` and returns its code. */
+int postbag__db_pass(struct db *db, const struct db *from, int err);
+
 #endif

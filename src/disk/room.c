@@ -26,10 +26,7 @@ static int64_t less(int64_t a, int64_t b)
 int postbag__room_set(struct db *db, uint32_t min_free_bytes)
 {
     int64_t now = 0;
-    int err = SQL_GET(db,
-        "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = '" META_MIN_FREE_BYTES "'), 0)",
-        SQL_TO(&now));
+    int err = postbag__db_meta(db, META_MIN_FREE_BYTES, &now);
 
     if (err != POSTBAG_OK || now == (int64_t)min_free_bytes)
         return err;

@@ -227,11 +227,6 @@ int postbag__settings_check(
 
 /* ---- storing ---- */
 
-static const char *policy(const struct limits *l)
-{
-    return l->drop_oldest ? "drop_oldest" : "reject";
-}
-
 static void log_change(const struct engine_context *ctx, const char *name,
     const char *was, const char *now)
 {
@@ -257,10 +252,7 @@ static int store_min_free(const struct engine_context *ctx)
 {
     int64_t now = ctx->config->min_free_bytes;
     int64_t was = 0;
-    int err = SQL_GET(ctx->db,
-        "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = '" META_MIN_FREE_BYTES "'), 0)",
-        SQL_TO(&was));
+    int err = postbag__db_meta(ctx->db, META_MIN_FREE_BYTES, &was);
 
     if (err == POSTBAG_OK)
         err = postbag__room_set(ctx->db, (uint32_t)now);
@@ -355,7 +347,7 @@ static int store_limits(const struct engine_context *ctx)
     warn_if_inherited(ctx, "max_bytes", ctx->config->max_bytes, now.max_bytes);
     log_limit_change(ctx, "max_rows", was.max_rows, now.max_rows);
     log_limit_change(ctx, "max_bytes", was.max_bytes, now.max_bytes);
-    log_change(ctx, "overflow", policy(&was), policy(&now));
+    log_change(ctx, "overflow", overflow_of(&was), overflow_of(&now));
     err = store_inbox_limits(ctx);
     if (err != POSTBAG_OK)
         return err;

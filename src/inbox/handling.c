@@ -44,14 +44,6 @@ enum { LOCK_WAIT_MS = 1000 };
  * longer than usual, because a timeout would make that function run again. */
 enum { AFTER_SLOW_LOCK_WAIT_MS = 10000 };
 
-static void hook(const struct handling *h, const char *point)
-{
-    const struct postbag_port *port = h->config.port;
-
-    if (port->hook != NULL)
-        port->hook(port->ctx, point);
-}
-
 static void set_in_handler(const struct handling *h, int is_in_handler)
 {
     const struct postbag_port *port = h->config.port;
@@ -303,10 +295,10 @@ static int record_done(
 
     if (err == POSTBAG_OK)
         err = postbag__loops_note_finished(&h->db, &h->echo, first_seq);
-    hook(h, "handle.marked");
+    inbox_hook(&h->config, "handle.marked");
     if (err == POSTBAG_OK)
         err = end(h, err);
-    hook(h, "handle.committed");
+    inbox_hook(&h->config, "handle.committed");
     if (err == POSTBAG_OK)
         h->open_attempt = 0;
     if (err == POSTBAG_OK && h->config.shared != NULL)
@@ -387,7 +379,7 @@ static int handle(struct handling *h, const struct consumer *consumer,
     assert(h->holds_gate);
     /* The caller has already dead-lettered any damaged row. */
     assert(row->damage.text[0] == '\0');
-    hook(h, "handle.begun");
+    inbox_hook(&h->config, "handle.begun");
     o = call_handler(h, consumer, row);
     /* Finishing the SELECT invalidates the strings in row->command.  Only the
      * consumer's name stays valid. */

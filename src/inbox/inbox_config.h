@@ -39,4 +39,11 @@ struct inbox_config {
     uint32_t reply_dead; /* 1: also reply to commands that become dead */
 };
 
+/* Tells the port's test hook, if there is one, that `point` was reached. */
+static inline void inbox_hook(const struct inbox_config *c, const char *point)
+{
+    if (c->port->hook != NULL)
+        c->port->hook(c->port->ctx, point);
+}
+
 #endif

@@ -55,13 +55,6 @@ int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
     return found < 0 ? found : postbag__add_kept_replies(db, out);
 }
 
-static int64_t option(uint32_t given, int64_t stored)
-{
-    if (given == 0)
-        return stored;
-    return given == POSTBAG__NO_LIMIT ? 0 : given;
-}
-
 int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     uint32_t max_bytes, struct inbox_fill *was, struct inbox_fill *now)
 {
@@ -70,8 +63,8 @@ int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     if (err != POSTBAG_OK)
         return err;
     *now = *was;
-    now->max_rows = option(max_rows, was->max_rows);
-    now->max_bytes = option(max_bytes, was->max_bytes);
+    now->max_rows = limit_of(max_rows, was->max_rows);
+    now->max_bytes = limit_of(max_bytes, was->max_bytes);
     if (now->max_rows == was->max_rows && now->max_bytes == was->max_bytes)
         return POSTBAG_OK;
     err = postbag__begin(db, DB_FULL);

@@ -3,10 +3,10 @@
 #include "inbox/qos0_queue.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "mqtt/frame_copy.h"
 
 enum {
     /* How long the engine's thread waits for the write lock. */
@@ -59,70 +59,21 @@ static void lose(
 
 /* ---- copying a frame ---- */
 
-static size_t text_size(const char *text)
-{
-    return text == NULL ? 0 : strlen(text) + 1;
-}
-
-static size_t entry_size(const struct postbag_frame *f)
-{
-    size_t size = sizeof(struct qos0_entry) + text_size(f->topic) +
-                  f->payload_len + text_size(f->content_type) +
-                  text_size(f->response_topic) + f->correlation_len;
-
-    for (size_t i = 0; i < f->property_count; i++)
-        size += sizeof(f->properties[i]) + text_size(f->properties[i].name) +
-                text_size(f->properties[i].value);
-    return size;
-}
-
-static const char *copy_bytes(char **next, const void *from, size_t len)
-{
-    char *to = *next;
-
-    if (from == NULL)
-        return NULL;
-    memcpy(to, from, len);
-    *next += len;
-    return to;
-}
-
-static const char *copy_text(char **next, const char *text)
-{
-    return copy_bytes(next, text, text_size(text));
-}
-
-static void copy_frame(struct qos0_entry *e, const struct postbag_frame *f)
-{
-    char *next = (char *)(e->properties + f->property_count);
-
-    e->frame = *f;
-    e->frame.topic = copy_text(&next, f->topic);
-    e->frame.payload = copy_bytes(&next, f->payload, f->payload_len);
-    e->frame.content_type = copy_text(&next, f->content_type);
-    e->frame.response_topic = copy_text(&next, f->response_topic);
-    e->frame.correlation =
-        copy_bytes(&next, f->correlation, f->correlation_len);
-    e->frame.properties = e->properties;
-    for (size_t i = 0; i < f->property_count; i++) {
-        e->properties[i].name = copy_text(&next, f->properties[i].name);
-        e->properties[i].value = copy_text(&next, f->properties[i].value);
-    }
-}
-
 /* ---- the queue; the caller holds q->gate ---- */
 
 static void push(struct qos0_queue *q, const struct postbag_frame *f)
 {
-    size_t size = entry_size(f);
+    size_t bytes = sizeof(struct qos0_entry) + postbag__frame_bytes(f);
+    /* The copy's unused property does not count towards the limit. */
+    size_t size = bytes - sizeof(struct postbag_property);
     struct qos0_entry *e =
-        size <= QOS0_QUEUE_BYTES - q->bytes ? postbag__alloc(size) : NULL;
+        size <= QOS0_QUEUE_BYTES - q->bytes ? postbag__alloc(bytes) : NULL;
 
     if (e == NULL) {
         lose(q, f, "it cannot be stored now, and no more fit in memory");
         return;
     }
-    copy_frame(e, f);
+    (void)postbag__frame_copy(&e->frame, e->properties, f);
     e->bytes = size;
     e->arrived_us = clock_us(q);
     *(q->first == NULL ? &q->first : &q->last->next) = e;

@@ -103,14 +103,6 @@ struct receiver {
 
 enum { LOG_INTERVAL_US = 60 * 1000 * 1000 };
 
-static void hook(const struct receiver *r, const char *point)
-{
-    const struct postbag_port *port = r->config.port;
-
-    if (port->hook != NULL)
-        port->hook(port->ctx, point);
-}
-
 /* ---- open and close ---------------------------------------------------- */
 
 static int start(struct receiver *r)
@@ -365,9 +357,9 @@ static int store(struct receiver *r, const struct postbag_frame *f,
             &r->db, r->config.shared, DB_FULL, wait_ms);
     if (err == POSTBAG_OK) {
         err = store_all(r, f, t);
-        hook(r, "accept.stored");
+        inbox_hook(&r->config, "accept.stored");
         err = end(r, err);
-        hook(r, "accept.committed");
+        inbox_hook(&r->config, "accept.committed");
     }
     if (err == POSTBAG_ENOSPC)
         postbag__note_full(r->config.shared);
@@ -433,14 +425,13 @@ static void log_warnings(
 
 static void hash_frame(const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
 {
-    const char *id = postbag__frame_property(f, "id");
     struct sha256 h;
 
     postbag__sha256_begin(&h);
     postbag__sha256_field(&h, f->topic, strlen(f->topic));
     postbag__sha256_field(&h, f->payload, f->payload_len);
     postbag__sha256_field(&h, f->correlation, f->correlation_len);
-    postbag__sha256_field(&h, id, id == NULL ? 0 : strlen(id));
+    postbag__sha256_text(&h, postbag__frame_property(f, "id"));
     postbag__sha256_end(&h, out);
 }
 

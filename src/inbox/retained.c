@@ -37,18 +37,13 @@ enum {
  * - a random part. */
 #define MESSAGE_HASH "hex(substr(?2, 1, 16))"
 
-static void add_text(struct sha256 *h, const char *text)
-{
-    postbag__sha256_field(h, text, text == NULL ? 0 : strlen(text));
-}
-
 static void hash_pair(
     const char *text, const void *bytes, size_t len, uint8_t out[SHA256_BYTES])
 {
     struct sha256 h;
 
     postbag__sha256_begin(&h);
-    add_text(&h, text);
+    postbag__sha256_text(&h, text);
     postbag__sha256_field(&h, bytes, len);
     postbag__sha256_end(&h, out);
 }
@@ -218,11 +213,11 @@ static void hash_message(
     postbag__sha256_begin(&h);
     postbag__sha256_field(&h, f->payload, f->payload_len);
     postbag__sha256_field(&h, f->correlation, f->correlation_len);
-    add_text(&h, f->content_type);
-    add_text(&h, f->response_topic);
+    postbag__sha256_text(&h, f->content_type);
+    postbag__sha256_text(&h, f->response_topic);
     for (size_t i = 0; i < f->property_count; i++) {
-        add_text(&h, f->properties[i].name);
-        add_text(&h, f->properties[i].value);
+        postbag__sha256_text(&h, f->properties[i].name);
+        postbag__sha256_text(&h, f->properties[i].value);
     }
     postbag__sha256_end(&h, out);
 }

@@ -2,7 +2,6 @@
 /* See checkpointer.h. */
 #include "maintenance/checkpointer.h"
 
-#include "base/error.h"
 #include "db/rest.h"
 #include "db/wal.h"
 #include "db/write_turn.h"
@@ -17,19 +16,13 @@ enum {
     LONG_COPY_FRAMES = 1000
 };
 
-/* If `err` is an error, copies its details from from->fault to c->db->fault, the
- * only fault that the engine reports.  Returns `err`. */
-static int pass_on(struct checkpointer *c, const struct db *from, int err)
-{
-    return err == POSTBAG_OK ? err : postbag__pass(&c->db->fault, &from->fault);
-}
-
 static int connect(struct checkpointer *c, struct db *out)
 {
     int err = postbag__db_open(
         out, postbag__db_path(c->db), DB_WRITE | c->db->traits, DB_NORMAL, 0);
 
-    return pass_on(c, out, err == POSTBAG_OK ? postbag__db_slim(out) : err);
+    return postbag__db_pass(
+        c->db, out, err == POSTBAG_OK ? postbag__db_slim(out) : err);
 }
 
 int postbag__checkpointer_open(
@@ -98,7 +91,7 @@ static int copy(struct checkpointer *c, int *left_out)
     int err = postbag__checkpoint(&c->copier, &frames, &done);
 
     *left_out = frames - done;
-    return pass_on(c, &c->copier, err);
+    return postbag__db_pass(c->db, &c->copier, err);
 }
 
 /*
@@ -127,7 +120,7 @@ static int copy_and_move_pin(struct checkpointer *c, int *left_out)
     if (*left_out > 0)
         err = copy(c, left_out);
     if (lacks_pin(c))
-        pin_err = pass_on(c, &c->pin, postbag__pin_slim(&c->pin));
+        pin_err = postbag__db_pass(c->db, &c->pin, postbag__pin_slim(&c->pin));
     return err == POSTBAG_OK ? pin_err : err;
 }
 

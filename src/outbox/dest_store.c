@@ -171,3 +171,18 @@ int postbag__dest_pause(struct db *db, const char *name, int is_paused)
             SQL_TEXT(name), SQL_INT(is_paused != 0));
     return postbag__db_end(db, err);
 }
+
+int postbag__dest_each(
+    struct db *db, int (*each)(void *ctx, const char *name), void *ctx)
+{
+    struct stmt s;
+    int err = SQL_SELECT(db, &s, "SELECT name FROM outbox_dest ORDER BY name");
+
+    for (; err == 1; err = postbag__row(&s)) {
+        err = each(ctx, postbag__col_string(&s, 0));
+        if (err != 0)
+            break;
+    }
+    postbag__finish(&s);
+    return err;
+}

@@ -33,4 +33,9 @@ POSTBAG_CHECK int postbag__dest_remove(struct db *db, const char *name);
 POSTBAG_CHECK int postbag__dest_pause(
     struct db *db, const char *name, int is_paused);
 
+/* Calls `each` for every destination, in the order of their names.  Stops at the
+ * first result other than 0, and returns it. */
+POSTBAG_CHECK int postbag__dest_each(
+    struct db *db, int (*each)(void *ctx, const char *name), void *ctx);
+
 #endif

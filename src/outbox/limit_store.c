@@ -66,11 +66,6 @@ static void write_trigger(char sql[LIMIT_TRIGGER_SIZE],
 
 /* ---- storing the limits ---- */
 
-static const char *overflow_of(const struct limits *l)
-{
-    return l->drop_oldest ? "drop_oldest" : "reject";
-}
-
 int postbag__overflow_parse(const char *name, struct limits *l)
 {
     if (name[0] == '\0')
@@ -139,16 +134,10 @@ int postbag__limits_read(struct db *db, struct limits *out)
     int64_t max_rows = 0;
     int64_t max_bytes = 0;
     int64_t drops = 0;
-    int err = SQL_GET(db,
-        "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = '" META_MAX_ROWS "'), 0)",
-        SQL_TO(&max_rows));
+    int err = postbag__db_meta(db, META_MAX_ROWS, &max_rows);
 
     if (err == POSTBAG_OK)
-        err = SQL_GET(db,
-            "SELECT ifnull((SELECT value FROM outbox_meta"
-            " WHERE key = '" META_MAX_BYTES "'), 0)",
-            SQL_TO(&max_bytes));
+        err = postbag__db_meta(db, META_MAX_BYTES, &max_bytes);
     if (err == POSTBAG_OK)
         err = SQL_GET(db,
             "SELECT EXISTS (SELECT 1 FROM outbox_meta"
@@ -158,13 +147,6 @@ int postbag__limits_read(struct db *db, struct limits *out)
     out->max_bytes = (uint32_t)max_bytes;
     out->drop_oldest = drops != 0;
     return err;
-}
-
-static uint32_t option(uint32_t given, uint32_t stored)
-{
-    if (given == 0)
-        return stored;
-    return given == POSTBAG__NO_LIMIT ? 0 : given;
 }
 
 /* Returns 1 if the stored limits and their triggers already match the options, 0
@@ -178,8 +160,8 @@ static int compare(struct db *db, const struct limit_options *options,
     if (err != POSTBAG_OK)
         return err;
     *now = *was;
-    now->max_rows = option(options->max_rows, was->max_rows);
-    now->max_bytes = option(options->max_bytes, was->max_bytes);
+    now->max_rows = (uint32_t)limit_of(options->max_rows, was->max_rows);
+    now->max_bytes = (uint32_t)limit_of(options->max_bytes, was->max_bytes);
     err = postbag__overflow_parse(options->overflow, now);
     return err == POSTBAG_OK ? is_set(db, now) : err;
 }

@@ -61,4 +61,19 @@ POSTBAG_CHECK int postbag__limits_write(
 /* Reads the stored limits.  A limit that is not stored is 0. */
 POSTBAG_CHECK int postbag__limits_read(struct db *db, struct limits *out);
 
+/* Returns the limit that an option sets, or 0 for none.  An option of 0 keeps the
+ * stored limit. */
+static inline int64_t limit_of(uint32_t option, int64_t stored)
+{
+    if (option == 0)
+        return stored;
+    return option == POSTBAG__NO_LIMIT ? 0 : option;
+}
+
+/* Returns the value of the option overflow that stands for these limits. */
+static inline const char *overflow_of(const struct limits *l)
+{
+    return l->drop_oldest ? "drop_oldest" : "reject";
+}
+
 #endif

@@ -226,9 +226,8 @@ static int compose_read(struct copy *c, char sql[READ_SQL_SIZE],
 {
     (void)snprintf(sql, READ_SQL_SIZE,
         "SELECT %s FROM %s WHERE rowid %s LIMIT 1", what, table, where);
-    if (postbag__check_compiles(c->reader, sql) == POSTBAG_OK)
-        return POSTBAG_OK;
-    return postbag__pass(&c->db->fault, &c->reader->fault);
+    return postbag__db_pass(
+        c->db, c->reader, postbag__check_compiles(c->reader, sql));
 }
 
 /* Builds the INSERT for the new table, and checks that it compiles.  It fails to

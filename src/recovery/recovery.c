@@ -42,10 +42,7 @@ void postbag__recovery_postpone(struct recovery *r, int64_t due_us)
 
 int postbag__damage_count(struct db *db, int64_t *out)
 {
-    return SQL_GET(db,
-        "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = '" META_DAMAGE_FOUND "'), 0)",
-        SQL_TO(out));
+    return postbag__db_meta(db, META_DAMAGE_FOUND, out);
 }
 
 static int note_damage(struct db *db)

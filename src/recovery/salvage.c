@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "outbox/dest_store.h"
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
@@ -185,27 +186,14 @@ static int set_limits(struct salvage *s)
                : POSTBAG_OK;
 }
 
-static int set_profile(struct salvage *s, const char *dest)
+static int set_profile(void *ctx, const char *dest)
 {
+    struct salvage *s = ctx;
     const struct postbag_profile *profile;
 
     return postbag__profile_read(s->from, dest, &profile) == POSTBAG_OK
                ? postbag__profile_set(s->to, dest, profile)
                : POSTBAG_OK;
-}
-
-static int set_profiles(struct salvage *s)
-{
-    struct stmt x;
-    int err = SQL_SELECT(s->to, &x, "SELECT name FROM outbox_dest");
-
-    for (; err == 1; err = postbag__row(&x)) {
-        err = set_profile(s, postbag__col_string(&x, 0));
-        if (err != POSTBAG_OK)
-            break;
-    }
-    postbag__finish(&x);
-    return err;
 }
 
 /* Keeps the old stream id only if the log and the cursors are complete.  A log that
@@ -243,8 +231,7 @@ static int open_lines(struct salvage *s)
 
     if (err == POSTBAG_OK)
         err = POSTBAG__EXEC_ALL(&s->lines, statements);
-    return err == POSTBAG_OK ? err
-                             : postbag__pass(&s->to->fault, &s->lines.fault);
+    return postbag__db_pass(s->to, &s->lines, err);
 }
 
 /* Drops the temporary tables, since an application's table may have the same
@@ -307,7 +294,7 @@ static int finish(struct salvage *s)
     int err = set_limits(s);
 
     if (err == POSTBAG_OK)
-        err = set_profiles(s);
+        err = postbag__dest_each(s->to, set_profile, s);
     if (err == POSTBAG_OK)
         err = postbag__exec(s->to, settle);
     if (err == POSTBAG_OK)

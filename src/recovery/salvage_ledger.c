@@ -20,6 +20,7 @@
 #include "base/error.h"
 #include "db/db.h"
 #include "db/db_json5.h"
+#include "outbox/dest_store.h"
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
 #include "recovery/verify_values.h"
@@ -409,8 +410,9 @@ static int keep_drops(struct salvage *s, const struct dest *d)
     return err;
 }
 
-static int note_lost_of(struct salvage *s, const char *dest)
+static int note_lost_of(void *ctx, const char *dest)
 {
+    struct salvage *s = ctx;
     const struct dest d = {.db = s->to, .name = dest};
     int64_t unnamed = 0;
     int err = note_lost_log_rows(s, &d);
@@ -457,20 +459,12 @@ static const char delivered[] =
 
 int postbag__salvage_note_lost(struct salvage *s)
 {
-    struct stmt x;
     int err = s->log_is_whole ? POSTBAG_OK : find_gaps(s);
 
     if (err == POSTBAG_OK)
         err = postbag__exec(s->to, merge);
-    if (err != POSTBAG_OK)
-        return err;
-    err = SQL_SELECT(s->to, &x, "SELECT name FROM outbox_dest");
-    for (; err == 1; err = postbag__row(&x)) {
-        err = note_lost_of(s, postbag__col_string(&x, 0));
-        if (err != POSTBAG_OK)
-            break;
-    }
-    postbag__finish(&x);
+    if (err == POSTBAG_OK)
+        err = postbag__dest_each(s->to, note_lost_of, s);
     if (err == POSTBAG_OK)
         err = report_loss(s);
     return err == POSTBAG_OK ? postbag__exec(s->to, delivered) : err;

@@ -22,13 +22,6 @@
  * fresh in-memory database, created with the options of the database being
  * checked. */
 
-/* Returns `err`, the result of a call on `model`.  If it is an error, the model's
- * fault is copied to db->fault, where the caller looks for it. */
-static int of_model(struct db *model, struct db *db, int err)
-{
-    return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &model->fault);
-}
-
 /* Creates an outbox in the in-memory database `model`, with the options that
  * are stored in `db`. */
 static int set_options(struct db *model, struct db *db)
@@ -36,10 +29,7 @@ static int set_options(struct db *model, struct db *db)
     struct limits limits;
     int64_t max_payload = 0;
     int64_t is_released = 0;
-    int err = SQL_GET(db,
-        "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = '" META_MAX_PAYLOAD "'), 0)",
-        SQL_TO(&max_payload));
+    int err = postbag__db_meta(db, META_MAX_PAYLOAD, &max_payload);
 
     if (err == POSTBAG_OK)
         err = postbag__limits_read(db, &limits);
@@ -55,7 +45,7 @@ static int set_options(struct db *model, struct db *db)
         err = is_released
                   ? postbag__limits_write(model, &limits, released_drop_trigger)
                   : postbag__limits_set(model, &limits);
-    return of_model(model, db, err);
+    return postbag__db_pass(db, model, err);
 }
 
 /* Adds the receipt tables to the reference database `model` if `db` has them.
@@ -69,7 +59,7 @@ static int set_version(struct db *model, struct db *db, int *is_newer_out)
     if (err != POSTBAG_OK)
         return err;
     if (found.version == POSTBAG__SCHEMA_RECEIPTS && postbag__has_receipts(db))
-        return of_model(model, db, postbag__receipt_schema_add(model));
+        return postbag__db_pass(db, model, postbag__receipt_schema_add(model));
     *is_newer_out = found.version > found.known;
     return POSTBAG_OK;
 }
@@ -84,7 +74,7 @@ static int copy_dest(struct db *model, struct db *db, const char *dest)
     err = postbag__schema_add_dest(model, dest);
     if (err == POSTBAG_OK)
         err = postbag__profile_set(model, dest, profile);
-    return of_model(model, db, err);
+    return postbag__db_pass(db, model, err);
 }
 
 static int copy_dests(
@@ -173,13 +163,14 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
     int is_newer = 0;
     int err = postbag__db_open(&model, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
 
-    err = of_model(&model, db, err);
+    err = postbag__db_pass(db, &model, err);
     if (err == POSTBAG_OK)
         err = set_options(&model, db);
     if (err == POSTBAG_OK)
         err = set_version(&model, db, &is_newer);
     if (err == POSTBAG_OK && postbag__has_discards(db))
-        err = of_model(&model, db, postbag__schema_add_discards(&model));
+        err =
+            postbag__db_pass(db, &model, postbag__schema_add_discards(&model));
     if (err == POSTBAG_OK)
         err = copy_dests(&model, db, v);
     model.fault.code = POSTBAG_OK;
@@ -188,7 +179,7 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
     if (err == POSTBAG_OK && !is_newer)
         err = find_leftovers(&model, db, v);
     if (err != POSTBAG_OK && model.fault.code == err)
-        err = of_model(&model, db, err);
+        err = postbag__db_pass(db, &model, err);
     postbag__db_close(&model);
     return err;
 }

@@ -92,11 +92,6 @@ const struct postbag_frame *postbag__identified_frame(
     return &i->event.frame;
 }
 
-static size_t length(const char *text)
-{
-    return text == NULL ? 0 : strlen(text);
-}
-
 /* ---- id and source ----------------------------------------------------- */
 
 void postbag__identity_set_id(
@@ -133,7 +128,7 @@ static void search_property(const struct postbag_frame *f, struct identity *out)
 {
     const char *id = postbag__frame_property(f, "id");
 
-    if (length(id) > 0)
+    if (id != NULL && id[0] != '\0')
         postbag__identity_set_id(out, id, strlen(id), 1);
 }
 
@@ -355,11 +350,6 @@ static int search_template(
 
 /* ---- hashes ------------------------------------------------------------ */
 
-static void add_text(struct sha256 *h, const char *text)
-{
-    postbag__sha256_field(h, text, length(text));
-}
-
 /* Hashes the content of the frame that was last passed to postbag__identify.  If
  * `stable` is not NULL, it is hashed in place of the payload.  The caller can thus
  * omit the parts of the payload that change between deliveries. */
@@ -370,14 +360,14 @@ static void hash_content(const struct identifier *i, const char *topic,
     struct sha256 h;
 
     postbag__sha256_begin(&h);
-    add_text(&h, topic);
+    postbag__sha256_text(&h, topic);
     if (stable != NULL)
-        add_text(&h, stable);
+        postbag__sha256_text(&h, stable);
     else
         postbag__sha256_field(&h, f->payload, f->payload_len);
-    add_text(&h, f->content_type);
+    postbag__sha256_text(&h, f->content_type);
     if (i->requester != NULL)
-        add_text(&h, i->requester);
+        postbag__sha256_text(&h, i->requester);
     postbag__sha256_end(&h, out);
 }
 
@@ -424,7 +414,7 @@ static int substitute_id(
     if (no_id == NO_ID_UNPROTECTED)
         return random_id(i, out);
     postbag__sha256_begin(&h);
-    add_text(&h, f->topic);
+    postbag__sha256_text(&h, f->topic);
     postbag__sha256_field(&h, f->payload, f->payload_len);
     postbag__sha256_end(&h, out->id);
     out->id_len = SHA256_BYTES;
