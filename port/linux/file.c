@@ -20,31 +20,14 @@
 
 /* The static functions here return 0 or an errno. */
 
-static int name_new(char name[PATH_MAX], const char *path)
+/* Creates a temporary file in the same directory as `path`, and stores the new
+ * file's name in `name`. */
+static int open_new(const char *path, char name[PATH_MAX], int *fd_out)
 {
     int len = snprintf(name, PATH_MAX, "%s.XXXXXX", path);
 
-    return len < 0 || len >= PATH_MAX ? ENAMETOOLONG : 0;
-}
-
-/* Creates a temporary file in the same directory as `path`, and stores the new
- * file's name in `name`.  Creates the directory if it is missing. */
-static int open_new(const char *path, char name[PATH_MAX], int *fd_out)
-{
-    int cause = name_new(name, path);
-
-    if (cause != 0)
-        return cause;
-    *fd_out = mkostemp(name, O_CLOEXEC);
-    if (*fd_out >= 0)
-        return 0;
-    if (errno != ENOENT)
-        return errno;
-    cause = postbag__linux_make_parent(path, NULL);
-    if (cause == 0)
-        cause = name_new(name, path);
-    if (cause != 0)
-        return cause;
+    if (len < 0 || len >= PATH_MAX)
+        return ENAMETOOLONG;
     *fd_out = mkostemp(name, O_CLOEXEC);
     return *fd_out >= 0 ? 0 : errno;
 }
@@ -88,6 +71,11 @@ int postbag__linux_replace_file(
     int cause = open_new(path, name, &fd);
 
     (void)ctx;
+    if (cause == ENOENT) {
+        cause = postbag__linux_make_parent(path, NULL);
+        if (cause == 0)
+            cause = open_new(path, name, &fd);
+    }
     if (cause != 0)
         return postbag__linux_error(cause);
     cause = fill(fd, path, buf, len);

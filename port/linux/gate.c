@@ -135,15 +135,11 @@ int postbag__linux_gate_enter(
     (void)pthread_mutex_lock(&g->mutex);
     if (!g->held) {
         g->held = true;
-        goto out;
+    } else if ((err = make_condition(&me.called)) == POSTBAG_OK) {
+        if (!wait_turn(g, &me, until_us))
+            err = POSTBAG_EBUSY;
+        (void)pthread_cond_destroy(&me.called);
     }
-    err = make_condition(&me.called);
-    if (err != POSTBAG_OK)
-        goto out;
-    if (!wait_turn(g, &me, until_us))
-        err = POSTBAG_EBUSY;
-    (void)pthread_cond_destroy(&me.called);
-out:
     (void)pthread_mutex_unlock(&g->mutex);
     return err;
 }

@@ -9,32 +9,23 @@
 
 #include "linux_port.h"
 
-/* Opens with O_NONBLOCK, so that the call does not hang if the path is a FIFO. */
-static int open_to_read(const char *path, int *fd_out)
-{
-    int fd;
-
-    do
-        fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    while (fd < 0 && errno == EINTR);
-    *fd_out = fd;
-    if (fd >= 0)
-        return POSTBAG_OK;
-    return errno == ENOENT ? POSTBAG_ENOTFOUND : postbag__linux_error(errno);
-}
-
 int postbag__linux_read_file(
     void *ctx, const char *path, void *buf, size_t size, size_t *len_out)
 {
     char *at = buf;
     ssize_t got = 1;
     int fd;
-    int err = open_to_read(path, &fd);
+    int err = POSTBAG_OK;
 
     (void)ctx;
     *len_out = 0;
-    if (err != POSTBAG_OK)
-        return err;
+    /* With O_NONBLOCK, the call does not hang if the path is a FIFO. */
+    do
+        fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    while (fd < 0 && errno == EINTR);
+    if (fd < 0)
+        return errno == ENOENT ? POSTBAG_ENOTFOUND
+                               : postbag__linux_error(errno);
     while (got > 0 && *len_out < size) {
         got = read(fd, at + *len_out, size - *len_out);
         if (got > 0)

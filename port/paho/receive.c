@@ -87,14 +87,6 @@ static const char *copy_text(struct texts *x, const MQTTLenString *s)
     return text;
 }
 
-static void take_user(
-    struct postbag_frame *f, struct texts *x, const MQTTProperty *p)
-{
-    x->users[f->property_count].name = copy_text(x, &p->value.data);
-    x->users[f->property_count].value = copy_text(x, &p->value.value);
-    f->property_count++;
-}
-
 static void take_property(
     struct postbag_frame *f, struct texts *x, const MQTTProperty *p)
 {
@@ -120,7 +112,9 @@ static void take_property(
         f->correlation_len = (size_t)p->value.data.len;
         break;
     case MQTTPROPERTY_CODE_USER_PROPERTY:
-        take_user(f, x, p);
+        x->users[f->property_count].name = copy_text(x, &p->value.data);
+        x->users[f->property_count].value = copy_text(x, &p->value.value);
+        f->property_count++;
         break;
     default:
         break;

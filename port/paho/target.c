@@ -17,18 +17,13 @@
 
 #include "paho_transport.h"
 
-static void set_host(struct paho *t, const char *host)
-{
-    (void)snprintf(t->target_host, sizeof(t->target_host), "%s", host);
-}
-
 const struct server *postbag__paho_target_server(struct paho *t, uint32_t n)
 {
     t->server = (uint32_t)(n % t->servers.count);
     struct server *s = &t->servers.list[t->server];
     t->host_name = s->host;
     t->hop = s->is_proxied ? &t->servers.proxy : s;
-    set_host(t, t->hop->host);
+    (void)snprintf(t->target_host, sizeof(t->target_host), "%s", t->hop->host);
     t->address_round = t->hop->is_numeric ? t->hop->tries++ : 0;
     return t->hop;
 }

@@ -382,21 +382,6 @@ static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     return postbag__sync_wal(&w->db);
 }
 
-/* Puts the message in a transaction of its own with synchronous=FULL, so that
- * the put is durable. */
-static int put_through(struct postbag_admin *a, struct postbag_writer *w,
-    const struct postbag_message *m, struct postbag_id *id_out)
-{
-    int err = postbag__begin(&a->db, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = put_once(w, m, id_out);
-    if (err != POSTBAG_OK)
-        (void)postbag__pass(&a->db.fault, postbag_writer_fault(w));
-    return postbag__db_end(&a->db, err);
-}
-
 int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -407,7 +392,14 @@ int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
             &a->writer, a->db.handle, a->port, NULL, &a->db.fault);
     if (err == POSTBAG_OK)
         err = bound_wal_for_write(a);
-    return err == POSTBAG_OK ? put_through(a, a->writer, m, id_out) : err;
+    if (err == POSTBAG_OK)
+        err = postbag__begin(&a->db, DB_FULL);
+    if (err != POSTBAG_OK)
+        return err;
+    err = put_once(a->writer, m, id_out);
+    if (err != POSTBAG_OK)
+        (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
+    return postbag__db_end(&a->db, err);
 }
 
 int postbag__admin_end_batch(struct postbag_admin *a)

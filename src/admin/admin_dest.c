@@ -41,23 +41,6 @@ static int lock_one(struct postbag_admin *a, const char *name, int is_second,
     return err;
 }
 
-static void unlock(struct postbag_admin *a, struct postbag_lock *locks[2])
-{
-    for (int i = 0; i < 2; i++)
-        if (locks[i] != NULL)
-            a->port->unlock_file(a->port->ctx, locks[i]);
-}
-
-/* Locks both of the destination's lock files, so that no relay can own the
- * destination.  A relay needs only one of the two. */
-static int lock_dest(
-    struct postbag_admin *a, const char *name, struct postbag_lock *locks[2])
-{
-    int err = lock_one(a, name, 0, &locks[0]);
-
-    return err == POSTBAG_OK ? lock_one(a, name, 1, &locks[1]) : err;
-}
-
 int postbag_admin_dest_remove(struct postbag_admin *a, const char *name)
 {
     struct postbag_lock *locks[2] = {NULL, NULL};
@@ -68,11 +51,14 @@ int postbag_admin_dest_remove(struct postbag_admin *a, const char *name)
             &a->db.fault, POSTBAG_EINVAL, "the destination's name is NULL");
     if (err == POSTBAG_OK)
         err = postbag__schema_find_dest(&a->db, name);
-    if (err == POSTBAG_OK)
-        err = lock_dest(a, name, locks);
+    /* Take both lock files, because a relay needs only one to own the destination. */
+    for (int i = 0; i < 2 && err == POSTBAG_OK; i++)
+        err = lock_one(a, name, i, &locks[i]);
     if (err == POSTBAG_OK)
         err = postbag__dest_remove(&a->db, name);
-    unlock(a, locks);
+    for (int i = 0; i < 2; i++)
+        if (locks[i] != NULL)
+            a->port->unlock_file(a->port->ctx, locks[i]);
     return err;
 }
 

@@ -87,16 +87,6 @@ static int receive(
     return postbag__redelivery_note(&in->redelivery, generation, f, err);
 }
 
-static int open_qos0(struct inbound *in, struct postbag_fault *why)
-{
-    const struct engine_context *ctx = in->ctx;
-    int err = postbag__qos0_open(
-        &in->qos0, ctx->shared, ctx->log, ctx->config->inbox_accept_ms);
-
-    return err == POSTBAG_OK ? POSTBAG_OK
-                             : postbag__fail(why, err, "the port has no gate");
-}
-
 static int prepare(struct inbound *in, uint32_t max_payload)
 {
     const struct postbag_config *config = in->ctx->config;
@@ -119,9 +109,12 @@ static int prepare(struct inbound *in, uint32_t max_payload)
         .reply_dead = config->reply_dead,
     };
     struct postbag_fault why;
-    int err = open_qos0(in, &why);
+    int err =
+        postbag__qos0_open(&in->qos0, c.shared, in->ctx->log, c.accept_ms);
 
-    if (err == POSTBAG_OK)
+    if (err != POSTBAG_OK)
+        (void)postbag__fail(&why, err, "the port has no gate");
+    else
         err = postbag__worker_pool_open(&in->workers, &c, &why);
     if (err == POSTBAG_OK) {
         c.wakes = postbag__worker_pool_wakes(in->workers, &c.wake_count);

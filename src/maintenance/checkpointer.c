@@ -69,12 +69,6 @@ int postbag__checkpointer_notice_gap(struct checkpointer *c)
     return 1;
 }
 
-int postbag__checkpointer_grow_file(struct checkpointer *c, int64_t file_bytes)
-{
-    return postbag__db_grow_ahead(
-        c->db, &c->copier, c->page_size, c->frames, file_bytes);
-}
-
 /* ---- under the write lock ---- */
 
 static int lacks_pin(const struct checkpointer *c)

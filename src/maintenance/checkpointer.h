@@ -85,10 +85,5 @@ POSTBAG_CHECK int postbag__checkpointer_step(
  * is copied, 0 if a reader needs some of it, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_run(
     struct checkpointer *c, int64_t file_bytes);
-/* Preallocates the database file up to file_bytes.  If file_bytes is 0, it
- * preallocates a little more than the database's pages need.  Returns 1 if the file
- * has grown, 0 if not, or an error. */
-POSTBAG_CHECK int postbag__checkpointer_grow_file(
-    struct checkpointer *c, int64_t file_bytes);
 
 #endif

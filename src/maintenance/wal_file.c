@@ -60,9 +60,10 @@ static int grow_shm(struct wal_file *w)
 
 int postbag__wal_file_grow(struct wal_file *w)
 {
+    struct checkpointer *c = w->checkpointer;
     int has_grown = grow_shm(w);
-    int result =
-        postbag__checkpointer_grow_file(w->checkpointer, w->space->file_bytes);
+    int result = postbag__db_grow_ahead(
+        c->db, &c->copier, c->page_size, c->frames, w->space->file_bytes);
 
     return result == 0 ? has_grown : result;
 }

@@ -211,12 +211,6 @@ static int is_set(struct db *db, const char *dest, const char *name,
     return found == 1 ? is_same != 0 : found;
 }
 
-static int store_name(struct db *db, const char *dest, const char *name)
-{
-    return SQL_RUN(db, "UPDATE outbox_dest SET profile = ?2 WHERE name = ?1",
-        SQL_TEXT(dest), SQL_TEXT(name));
-}
-
 int postbag__profile_forget(struct db *db, const char *dest)
 {
     struct sql drop = {.len = 0};
@@ -224,16 +218,6 @@ int postbag__profile_forget(struct db *db, const char *dest)
     add(&drop, "DROP TRIGGER IF EXISTS ");
     add_name(&drop, dest);
     return postbag__exec(db, drop.text);
-}
-
-static int replace_trigger(
-    struct db *db, const char *dest, const struct sql *trigger)
-{
-    int err = postbag__profile_forget(db, dest);
-
-    if (err == POSTBAG_OK && trigger->text[0] != '\0')
-        err = postbag__exec(db, trigger->text);
-    return err;
 }
 
 int postbag__profile_set(
@@ -253,8 +237,11 @@ int postbag__profile_set(
     err = postbag__begin(db, DB_FULL);
     if (err != POSTBAG_OK)
         return err;
-    err = store_name(db, dest, p->name);
+    err = SQL_RUN(db, "UPDATE outbox_dest SET profile = ?2 WHERE name = ?1",
+        SQL_TEXT(dest), SQL_TEXT(p->name));
     if (err == POSTBAG_OK)
-        err = replace_trigger(db, dest, &trigger);
+        err = postbag__profile_forget(db, dest);
+    if (err == POSTBAG_OK && trigger.text[0] != '\0')
+        err = postbag__exec(db, trigger.text);
     return postbag__db_end(db, err);
 }

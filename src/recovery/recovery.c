@@ -240,9 +240,9 @@ static int damaged_tables(const struct job *j)
     return j->is_log_damaged + j->is_held_damaged + j->is_owed_damaged;
 }
 
-static int repair(
-    struct job *j, const struct recovery *r, struct ledger_fix *fix)
+static int repair(struct job *j)
 {
+    struct ledger_fix *fix = j->fix;
     int is_rebuilt = damaged_tables(j) > 0;
     int err = is_rebuilt ? rebuild(j) : POSTBAG_OK;
 
@@ -252,7 +252,7 @@ static int repair(
         err = postbag__ledger_fix_all(j->db, fix);
     if (err == POSTBAG_OK && postbag__has_receipts(j->db))
         err = record_all_unconfirmed(j, fix);
-    if (err == POSTBAG_OK && (is_rebuilt || r->has_dropped))
+    if (err == POSTBAG_OK && (is_rebuilt || j->recovery->has_dropped))
         err = note_damage(j->db);
     return err;
 }
@@ -310,20 +310,19 @@ static int check_room(struct job *j, const struct postbag_port *port)
         (long long)needed, (long long)room.free_bytes);
 }
 
-static int transact(struct job *j, const struct recovery *r,
-    struct shared *shared, struct ledger_fix *fix)
+static int transact(struct job *j)
 {
-    int err = postbag__turn_begin(j->db, shared, DB_FULL, 0);
+    int err = postbag__turn_begin(j->db, j->shared, DB_FULL, 0);
 
-    return err == POSTBAG_OK
-               ? postbag__turn_end(j->db, shared, repair(j, r, fix))
-               : err;
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__turn_end(j->db, j->shared, repair(j));
 }
 
 static int transact_masked(void *ctx)
 {
     struct job *j = ctx;
-    int err = transact(j, j->recovery, j->shared, j->fix);
+    int err = transact(j);
     /* After a rollback, the connection's cached schema still has the rebuilt
      * tables' root pages, so reload it. */
     int reset = err == POSTBAG_OK
@@ -369,7 +368,7 @@ int postbag__recovery_run(struct recovery *r, struct db *db,
         err = postbag__with_masked_header(
             db, j.is_freelist_damaged, transact_masked, &j);
     else if (err == POSTBAG_OK && (r->has_dropped || r->is_unbalanced))
-        err = transact(&j, r, shared, &fix);
+        err = transact(&j);
     postbag__db_close(&j.reader);
     plan(r, port->mono_us(port->ctx), err);
     if (err == POSTBAG_OK)

@@ -272,17 +272,6 @@ static int (*const steps[])(struct salvage *s) = {open_lines, step_aside,
     keep_stream, sweep, postbag__salvage_application, limit_overtaken,
     remove_receipts, scan_options, set_max_payload};
 
-static int copy_all(struct salvage *s)
-{
-    int err = POSTBAG_OK;
-
-    for (size_t i = 0;
-         i < sizeof(steps) / sizeof(steps[0]) && err == POSTBAG_OK; i++)
-        err = steps[i](s);
-    postbag__db_close(&s->lines);
-    return err;
-}
-
 /* Restores limits and profiles, and removes the new database's "unfinished" mark.
  *
  * The database file must be complete without its WAL, because someone may move only
@@ -328,7 +317,10 @@ int postbag__salvage(struct salvage *s)
     s->cursors_are_whole = 1;
     s->held_is_whole = 1;
     s->dests_are_whole = 1;
-    err = copy_all(s);
+    for (size_t i = 0;
+         i < sizeof(steps) / sizeof(steps[0]) && err == POSTBAG_OK; i++)
+        err = steps[i](s);
+    postbag__db_close(&s->lines);
     err = postbag__db_end(s->to, err);
     return err == POSTBAG_OK ? finish(s) : err;
 }

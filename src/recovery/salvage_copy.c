@@ -12,22 +12,16 @@ struct copying {
     int is_log;
 };
 
-/* Saves the seq range of lost log rows in temp.gone.  The range is recorded in
- * outbox_lost later, once the cursors are known. */
-static int note_gone(struct db *to, int64_t lo, int64_t hi)
-{
-    return SQL_RUN(
-        to, "INSERT INTO temp.gone VALUES (?1, ?2)", SQL_INT(lo), SQL_INT(hi));
-}
-
 static int report_lost(void *ctx, const char *name, int64_t lo, int64_t hi)
 {
     struct copying *c = ctx;
     const struct postbag_salvage *how = c->s->how;
     int err = POSTBAG_OK;
 
+    /* The range moves to outbox_lost later, once the cursors are known. */
     if (c->is_log && hi > 0)
-        err = note_gone(c->s->to, lo, hi);
+        err = SQL_RUN(c->s->to, "INSERT INTO temp.gone VALUES (?1, ?2)",
+            SQL_INT(lo), SQL_INT(hi));
     if (err == POSTBAG_OK && how->lost != NULL)
         err = how->lost(how->ctx, name, lo, hi);
     return err;

@@ -436,15 +436,6 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
     return POSTBAG_OK;
 }
 
-/* Records a range of rowids as lost.  It overwrites the list entry of a range that
- * was already searched, so the list need not grow. */
-static void mark_lost(struct walk *w, int64_t lo, int64_t hi)
-{
-    w->list[w->lost].lo = lo;
-    w->list[w->lost].hi = hi;
-    w->lost++;
-}
-
 static int try_range(struct walk *w)
 {
     struct range r = w->list[w->at++];
@@ -459,7 +450,8 @@ static int try_range(struct walk *w)
     if (x.taken && x.last >= r.lo)
         r.lo = x.last + 1;
     if (r.lo == r.hi) {
-        mark_lost(w, r.lo, r.hi);
+        /* This overwrites an entry that was searched, so the list need not grow. */
+        w->list[w->lost++] = r;
         return POSTBAG_OK;
     }
     mid = r.lo + (int64_t)(((uint64_t)r.hi - (uint64_t)r.lo) / 2);
@@ -507,7 +499,7 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
     while (err == POSTBAG_OK && w->at < w->count && w->at < SEEKS)
         err = try_range(w);
     for (; err == POSTBAG_OK && w->at < w->count; w->at++)
-        mark_lost(w, w->list[w->at].lo, w->list[w->at].hi);
+        w->list[w->lost++] = w->list[w->at];
     return err == POSTBAG_OK ? report_lost(w) : err;
 }
 
