@@ -29,9 +29,8 @@
  * strings have no NUL.  The copies last until the engine's `arrived` callback
  * returns. */
 struct texts {
-    struct postbag_property *users;
+    struct postbag_property *users; /* also the start of the allocation */
     char *next;
-    void *block;
 };
 
 /* Returns the size of a NUL-terminated copy of `s`.  MQTT forbids a NUL inside a
@@ -67,11 +66,10 @@ static int make_room(
         bytes += text_bytes(&p->array[i]);
     }
     size_t table = users * sizeof(*x->users);
-    x->block = malloc(table + bytes);
-    if (x->block == NULL)
+    x->users = malloc(table + bytes);
+    if (x->users == NULL)
         return POSTBAG_ENOMEM;
-    x->users = x->block;
-    x->next = (char *)x->block + table;
+    x->next = (char *)x->users + table;
     return POSTBAG_OK;
 }
 
@@ -157,7 +155,7 @@ static int hand_up(
     t->arrived_filter_id = lowest_filter_id(&m->properties);
     t->arrived_retain = f.retain;
     int err = t->up->arrived(t->up->ctx, t->generation, &f);
-    free(x.block);
+    free(x.users);
     return err;
 }
 

@@ -69,7 +69,6 @@ static int read_as_copy(struct db *db, const char *path)
 static int refuse_other_version(struct db *db)
 {
     struct postbag_schema found;
-    int64_t was_updated;
 
     if (postbag__schema_read(db, &found) != POSTBAG_OK || found.version < 1 ||
         found.version == found.known ||
@@ -77,9 +76,8 @@ static int refuse_other_version(struct db *db)
             postbag__has_receipts(db)))
         return POSTBAG_OK;
     if (found.version > found.known &&
-        SQL_GET(db,
-            "SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_OLDEST "'",
-            SQL_TO(&was_updated)) != POSTBAG_OK)
+        SQL_GET(db, "SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_OLDEST
+                    "'") != POSTBAG_OK)
         return POSTBAG_OK;
     return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
         "the outbox has schema version %lld: salvage it with that version",
@@ -238,7 +236,6 @@ int postbag_admin_salvage(const struct postbag_admin_config *config,
     struct postbag_admin_config c;
     struct postbag_salvage h;
     struct postbag_salvaged done = {.struct_size = sizeof(done)};
-    size_t size = out == NULL ? 0 : out->struct_size;
     int err = postbag__admin_adopt(&c, config, why);
 
     if (err == POSTBAG_OK) {
@@ -250,10 +247,8 @@ int postbag_admin_salvage(const struct postbag_admin_config *config,
     }
     if (err == POSTBAG_OK)
         err = salvage(&c, &h, &done, why);
-    if (size > 0) {
-        done.struct_size = size;
-        memcpy(out, &done, size < sizeof(done) ? size : sizeof(done));
-    }
+    if (out != NULL)
+        postbag__hand_back(out, &done, sizeof(done));
     return err;
 }
 

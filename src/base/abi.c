@@ -30,7 +30,15 @@ int postbag__hand_out(void *to, const void *from, size_t size)
     memcpy(&theirs, to, sizeof(theirs));
     if (theirs < sizeof(theirs) || theirs > size)
         return POSTBAG_EVERSION;
-    memcpy(to, from, theirs);
-    memcpy(to, &theirs, sizeof(theirs));
+    postbag__hand_back(to, from, size);
     return POSTBAG_OK;
+}
+
+void postbag__hand_back(void *to, const void *from, size_t size)
+{
+    size_t theirs;
+
+    memcpy(&theirs, to, sizeof(theirs));
+    memcpy(to, from, theirs < size ? theirs : size);
+    memcpy(to, &theirs, sizeof(theirs));
 }

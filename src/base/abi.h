@@ -20,6 +20,9 @@ POSTBAG_CHECK int postbag__adopt(void *to, size_t size, const void *from);
 /* Copies as much of a result as fits into the caller's struct_size.  Returns
  * EVERSION if struct_size is not set, or is larger than `size`. */
 POSTBAG_CHECK int postbag__hand_out(void *to, const void *from, size_t size);
+/* Like postbag__hand_out, but accepts any struct_size.  Bytes beyond `size` stay
+ * unchanged. */
+void postbag__hand_back(void *to, const void *from, size_t size);
 
 /* Is true if the port provides this optional member.  The struct of an older port
  * may be too short to contain the member. */

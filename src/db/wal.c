@@ -30,11 +30,10 @@ int postbag__db_slim(struct db *db)
 
 static int pin_by(struct db *db, const char *query)
 {
-    int64_t ignored;
     int err = postbag__exec(db, "BEGIN");
 
     if (err == POSTBAG_OK)
-        err = SQL_GET(db, query, SQL_TO(&ignored));
+        err = SQL_GET(db, query);
     if (err != POSTBAG_OK)
         postbag__rollback(db);
     return err;

@@ -130,7 +130,6 @@ int postbag_inbox_claim(struct postbag_writer *w,
 {
     struct postbag_request mine;
     struct postbag_claim found;
-    size_t size;
     int err;
 
     if (w == NULL || r == NULL || out == NULL)
@@ -141,9 +140,7 @@ int postbag_inbox_claim(struct postbag_writer *w,
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err,
             "claim: struct_size is not set, or unknown fields are set");
-    size = out->struct_size;
     memset(&found, 0, sizeof(found));
-    found.struct_size = size;
     postbag__free(w->result);
     w->result = NULL;
     err = check(&mine, &w->db.fault);
@@ -152,7 +149,7 @@ int postbag_inbox_claim(struct postbag_writer *w,
     if (err == POSTBAG_OK)
         err = claim(w, &mine, &found);
     if (err == POSTBAG_OK)
-        memcpy(out, &found, size < sizeof(found) ? size : sizeof(found));
+        postbag__hand_back(out, &found, sizeof(found));
     return err;
 }
 

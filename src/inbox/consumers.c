@@ -77,7 +77,7 @@ int postbag_consumer_options_check(
 /* Returns 0 if out of memory. */
 static int copy_option(char **to, const char *text)
 {
-    *to = text == NULL ? NULL : postbag__copy(text);
+    *to = postbag__copy(text);
     return text == NULL || *to != NULL;
 }
 

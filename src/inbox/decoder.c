@@ -156,13 +156,11 @@ static int find_response_topic(
 static int read_number(const char *text, int64_t *out)
 {
     char *end;
-    long long n;
 
     if (text == NULL || text[0] == '\0')
         return 0;
     errno = 0;
-    n = strtoll(text, &end, 10);
-    *out = n;
+    *out = strtoll(text, &end, 10);
     return errno == 0 && *end == '\0';
 }
 

@@ -149,18 +149,6 @@ const struct postbag_profile *postbag_profile_find(const char *name)
     return NULL;
 }
 
-size_t postbag__profile_prefix(const char *list, size_t n, const char **out)
-{
-    const char *at = list;
-
-    for (; n > 0 && at != NULL; n--) {
-        at = strchr(at, ',');
-        at = at == NULL ? NULL : at + 1;
-    }
-    *out = at;
-    return at == NULL ? 0 : strcspn(at, ",");
-}
-
 /* The part of a topic that counts towards max_topic and max_slashes. */
 static const char *counted(const struct postbag_profile *p, const char *topic)
 {
@@ -184,18 +172,14 @@ static size_t count_slashes(const char *text)
 
 static int has_prefix(const struct postbag_profile *p, const char *topic)
 {
-    const char *prefix;
-    size_t len;
+    const char *at = p->topic_prefixes;
 
-    if (p->topic_prefixes == NULL)
+    if (at == NULL)
         return 1;
-    for (size_t n = 0;; n++) {
-        len = postbag__profile_prefix(p->topic_prefixes, n, &prefix);
-        if (len == 0)
-            return 0;
-        if (strncmp(topic, prefix, len) == 0)
+    for (size_t len; (len = strcspn(at, ",")) > 0; at += len + (at[len] == ','))
+        if (strncmp(topic, at, len) == 0)
             return 1;
-    }
+    return 0;
 }
 
 static int check_topic(const struct postbag_profile *p, const char *topic,

@@ -47,8 +47,4 @@ int postbag__profile_takes_batches(const struct postbag_profile *p);
 POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
     const struct profile_subject *m, struct postbag_fault *why);
 
-/* Points *out at item n, counted from 0, of a comma-separated list of prefixes.
- * Returns the item's length, or 0 if the list has no such item. */
-size_t postbag__profile_prefix(const char *list, size_t n, const char **out);
-
 #endif

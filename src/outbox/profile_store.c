@@ -56,8 +56,7 @@ static void add_name(struct sql *s, const char *dest)
  * accepts only a literal, so each error text is formatted here. */
 static void add_topic_rules(struct sql *s, const struct postbag_profile *p)
 {
-    const char *prefix;
-    size_t len;
+    const char *at = p->topic_prefixes;
 
     if (p->max_topic != 0)
         add(s,
@@ -74,13 +73,8 @@ static void add_topic_rules(struct sql *s, const struct postbag_profile *p)
     if (p->topic_prefixes == NULL)
         return;
     add(s, "  WHEN 1");
-    for (size_t n = 0;; n++) {
-        len = postbag__profile_prefix(p->topic_prefixes, n, &prefix);
-        if (len == 0)
-            break;
-        add(s, " AND substr(NEW.topic, 1, %zu) <> '%.*s'", len, (int)len,
-            prefix);
-    }
+    for (size_t len; (len = strcspn(at, ",")) > 0; at += len + (at[len] == ','))
+        add(s, " AND substr(NEW.topic, 1, %zu) <> '%.*s'", len, (int)len, at);
     add(s,
         " THEN RAISE(ABORT,"
         " 'postbag: profile %s: topic must begin with one of %s')",

@@ -293,9 +293,7 @@ static int finish(struct salvage *s)
 
 static int begin(struct salvage *s)
 {
-    int64_t n;
-    int err = SQL_GET(
-        s->from, "SELECT 1 FROM main.sqlite_schema LIMIT 1", SQL_TO(&n));
+    int err = SQL_GET(s->from, "SELECT 1 FROM main.sqlite_schema LIMIT 1");
 
     if (err != POSTBAG_OK)
         return postbag__pass(&s->to->fault, &s->from->fault);

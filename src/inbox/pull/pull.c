@@ -275,7 +275,6 @@ int postbag_inbox_next(
 {
     struct postbag_command found;
     struct stmt selected = {0};
-    size_t size;
     int err;
 
     if (w == NULL || consumer == NULL || out == NULL)
@@ -284,7 +283,6 @@ int postbag_inbox_next(
     if (err != POSTBAG_OK)
         return postbag__fail(
             &w->db.fault, err, "next: unsupported struct_size");
-    size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
     /* To detect feedback loops, we must know which messages are put while this
@@ -297,11 +295,9 @@ int postbag_inbox_next(
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
         err = postbag__loops_next_seq(&w->db, &w->first_put);
-    if (err != POSTBAG_OK)
-        return err;
-    found.struct_size = size;
-    memcpy(out, &found, size < sizeof(found) ? size : sizeof(found));
-    return POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        postbag__hand_back(out, &found, sizeof(found));
+    return err;
 }
 
 /* ---- done -------------------------------------------------------------- */
