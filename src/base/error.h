@@ -53,4 +53,11 @@ void postbag__worst_note(struct worst *w, int err);
 /* Returns the most important error, and copies its fault back to *w->last. */
 int postbag__worst(const struct worst *w);
 
+/* Returns 1 if the error is about the message itself, so that no retry can store
+ * it.  Such a message is dropped, or it would block those behind it forever. */
+static inline int error_is_permanent(int err)
+{
+    return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
+}
+
 #endif

@@ -134,3 +134,14 @@ void postbag__sha256(const void *bytes, size_t len, uint8_t out[SHA256_BYTES])
     postbag__sha256_add(&h, bytes, len);
     postbag__sha256_end(&h, out);
 }
+
+void postbag__sha256_pair(
+    const char *text, const void *bytes, size_t len, uint8_t out[SHA256_BYTES])
+{
+    struct sha256 h;
+
+    postbag__sha256_begin(&h);
+    postbag__sha256_text(&h, text);
+    postbag__sha256_field(&h, bytes, len);
+    postbag__sha256_end(&h, out);
+}

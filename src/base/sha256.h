@@ -26,4 +26,8 @@ void postbag__sha256_end(struct sha256 *h, uint8_t out[SHA256_BYTES]);
 /* Hashes a single buffer. */
 void postbag__sha256(const void *bytes, size_t len, uint8_t out[SHA256_BYTES]);
 
+/* Hashes two fields: a text and some bytes. */
+void postbag__sha256_pair(
+    const char *text, const void *bytes, size_t len, uint8_t out[SHA256_BYTES]);
+
 #endif

@@ -161,7 +161,7 @@ int incoming_store(struct bridge_context *ctx, const struct arrival *a)
         /* If the message can never be stored for this [forward] section, remember
          * the error but continue.  The other sections must still get the
          * message. */
-        if (intake_is_permanent(err)) {
+        if (error_is_permanent(err)) {
             loss = err;
             err = POSTBAG_OK;
         }

@@ -92,14 +92,9 @@ static int copy_watch_note(struct copy_watch *w, uint64_t hash, unsigned filter)
 
 /* ---- reports ----------------------------------------------------------- */
 
-int intake_is_permanent(int err)
-{
-    return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
-}
-
 static int is_lost(const struct arrival *a)
 {
-    return a->result < 0 && (a->qos == 0 || intake_is_permanent(a->result));
+    return a->result < 0 && (a->qos == 0 || error_is_permanent(a->result));
 }
 
 static void log_drop(const struct intake *in, struct throttle *t,
@@ -210,7 +205,7 @@ static int store_one(struct intake *in, struct arrival *a)
     if (a->result >= 0)
         return POSTBAG_OK;
     if (!postbag__in_transaction(&in->setup.ctx->store.db))
-        return intake_is_permanent(a->result) ? POSTBAG_EIO : a->result;
+        return error_is_permanent(a->result) ? POSTBAG_EIO : a->result;
     note_failure(in, a, a->result);
     return POSTBAG_OK;
 }
@@ -301,7 +296,7 @@ static struct arrival *store_part(struct intake *in, struct arrival *group)
     last->next = NULL;
     for (struct arrival *a = group; a != NULL && err != POSTBAG_OK; a = a->next)
         if (a->needs_storage || a->qos > 0)
-            note_failure(in, a, intake_is_permanent(err) ? POSTBAG_EIO : err);
+            note_failure(in, a, error_is_permanent(err) ? POSTBAG_EIO : err);
     report(in, group);
     acknowledge(in, group);
     return rest;
@@ -536,5 +531,5 @@ int intake_has_room(struct intake *in)
         (void)store_end(store, POSTBAG_EAGAIN);
     }
     store_unlock(store);
-    return result >= 0 || intake_is_permanent(result);
+    return result >= 0 || error_is_permanent(result);
 }

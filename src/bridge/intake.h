@@ -59,15 +59,11 @@ enum stored {
  * returns an `enum stored` or an error.  The details of an error go into the
  * store's db.fault.
  *
- * After a permanent error (see intake_is_permanent), the callback may leave
+ * After a permanent error (see error_is_permanent), the callback may leave
  * partial writes in the transaction.  After any other error, the callback must
  * either have written nothing or have ended the transaction.
  */
 typedef int intake_sink(void *arg, const struct arrival *a);
-/* Returns 1 if this error means that the message can never be stored.  Such a
- * message is acknowledged and dropped.  Without the acknowledgement, the broker
- * would redeliver it forever. */
-int intake_is_permanent(int err);
 
 struct intake_setup {
     struct bridge_context *ctx;

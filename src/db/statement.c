@@ -149,6 +149,17 @@ const void *postbag__col_bytes(struct stmt *s, int col, size_t *len_out)
     return bytes;
 }
 
+int postbag__col_copy(struct stmt *s, int col, void *out, size_t size)
+{
+    size_t len;
+    const void *bytes = postbag__col_bytes(s, col, &len);
+
+    if (bytes == NULL || len != size)
+        return 0;
+    memcpy(out, bytes, len);
+    return 1;
+}
+
 /* ---- the connection ---- */
 
 int postbag__reset_all(struct db *db)

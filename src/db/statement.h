@@ -46,6 +46,9 @@ const char *postbag__col_text(struct stmt *s, int col);
 const char *postbag__col_string(struct stmt *s, int col);
 /* Bytes of a text or blob; *len_out is 0 for NULL. */
 const void *postbag__col_bytes(struct stmt *s, int col, size_t *len_out);
+/* Copies the column to `out` and returns 1 if it has exactly `size` bytes.
+ * Otherwise returns 0, and `out` stays unchanged. */
+int postbag__col_copy(struct stmt *s, int col, void *out, size_t size);
 
 /* Runs a script without parameters, such as DDL or a PRAGMA that sets a value.
  * Nothing is cached. */

@@ -53,13 +53,12 @@ static int compare_with_stored(struct db *db, const struct inbox_arrival *a,
         POSTBAG__INBOX_NAME(a));
 
     if (err == POSTBAG_OK) {
-        size_t len;
+        uint8_t hash[SHA256_BYTES];
         const char *topic = postbag__col_string(&s, 0);
-        const void *hash = postbag__col_bytes(&s, 1, &len);
 
         if (!postbag__rpc_is_same_call(topic, a->topic))
             topic = a->topic;
-        *is_same = len == SHA256_BYTES &&
+        *is_same = postbag__col_copy(&s, 1, hash, sizeof(hash)) &&
                    postbag__identity_matches(identifier, topic, hash);
     }
     postbag__finish(&s);

@@ -57,17 +57,12 @@ static int64_t load_time(struct stmt *s, int column)
 
 static void load_age(struct stmt *s, struct inbox_row *row)
 {
-    size_t len;
-    const void *boot = postbag__col_bytes(s, 18, &len);
-
     row->expires_ms = postbag__col_i64(s, 17);
     row->expiry_time_ms = load_time(s, 22);
     row->sent_ms = load_time(s, 20);
     row->received.wall_ms = postbag__col_i64(s, 11);
-    if (len != sizeof(row->received.boot))
-        return;
-    memcpy(row->received.boot, boot, len);
-    row->received.mono_ms = postbag__col_i64(s, 19);
+    if (postbag__col_copy(s, 18, row->received.boot, 16))
+        row->received.mono_ms = postbag__col_i64(s, 19);
 }
 
 /* Returns the command's name: the part of the topic after "/cmd/", or else the

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "base/error.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "mqtt/frame_copy.h"
@@ -94,13 +95,6 @@ static void pop(struct qos0_queue *q)
     postbag__free(e);
 }
 
-/* Returns 1 if this error would recur on each retry.  A command that fails with
- * it is dropped, so that it does not block the rest of the queue. */
-static int is_permanent(int err)
-{
-    return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
-}
-
 /* Tries to store the oldest queued command in the inbox.  Returns OK if the command
  * has left the queue, because it was either stored or dropped. */
 static int store_first(
@@ -118,7 +112,7 @@ static int store_first(
     if (f.expiry_s != 0)
         f.expiry_s -= (uint32_t)waited_s;
     err = postbag__receiver_store(r, &f, wait_ms);
-    if (is_permanent(err))
+    if (error_is_permanent(err))
         lose(q, &f, postbag_error_text(err));
     else if (err != POSTBAG_OK)
         return err;

@@ -37,23 +37,12 @@ enum {
  * - a random part. */
 #define MESSAGE_HASH "hex(substr(?2, 1, 16))"
 
-static void hash_pair(
-    const char *text, const void *bytes, size_t len, uint8_t out[SHA256_BYTES])
-{
-    struct sha256 h;
-
-    postbag__sha256_begin(&h);
-    postbag__sha256_text(&h, text);
-    postbag__sha256_field(&h, bytes, len);
-    postbag__sha256_end(&h, out);
-}
-
 static void fill_slot(uint8_t slot[SLOT_BYTES], const char *consumer,
     const uint8_t content[SHA256_BYTES], const uint8_t name[SHA256_BYTES])
 {
     uint8_t sum[SHA256_BYTES];
 
-    hash_pair(consumer, content, SHA256_BYTES, sum);
+    postbag__sha256_pair(consumer, content, SHA256_BYTES, sum);
     memcpy(slot, sum, CONTENT_BYTES);
     memcpy(slot + CONTENT_BYTES, name, NAME_BYTES);
 }
@@ -69,13 +58,8 @@ static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
         "SELECT value FROM main.outbox_meta WHERE key = " BLOCK_KEY,
         SQL_INT(first));
 
-    if (found == 1) {
-        size_t len;
-        const void *block = postbag__col_bytes(&s, 0, &len);
-
-        if (len == BLOCK_BYTES)
-            memcpy(out, block, len);
-    }
+    if (found == 1)
+        (void)postbag__col_copy(&s, 0, out, BLOCK_BYTES);
     postbag__finish(&s);
     return found;
 }
@@ -100,7 +84,7 @@ int postbag__retained_note_purged(struct stmt *row)
     found = read_block(row->db, first, block);
     if (found < 0)
         return found;
-    hash_pair(postbag__col_text(row, 2), id, id_len, name);
+    postbag__sha256_pair(postbag__col_text(row, 2), id, id_len, name);
     fill_slot(block + (size_t)(arrival - first) * SLOT_BYTES,
         postbag__col_text(row, 1), content, name);
     err = SQL_RUN(row->db,
@@ -127,7 +111,8 @@ static int was_purged(struct db *db, const char *consumer,
     int is_match = 0;
     int err;
 
-    hash_pair(identity->source, identity->id, identity->id_len, name);
+    postbag__sha256_pair(
+        identity->source, identity->id, identity->id_len, name);
     fill_slot(stable, consumer, identity->stable, name);
     fill_slot(exact, consumer, identity->content, name);
     err = SQL_SELECT(db, &s,
@@ -241,7 +226,7 @@ int postbag__retained_has_topic(
     struct topic t = {0};
     int err;
 
-    hash_pair(consumer, topic, strlen(topic), t.key);
+    postbag__sha256_pair(consumer, topic, strlen(topic), t.key);
     err = read_topic(db, &t);
     return err == POSTBAG_OK ? t.exists : err;
 }
@@ -254,7 +239,7 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     int found;
     int err;
 
-    hash_pair(consumer, f->topic, strlen(f->topic), t.key);
+    postbag__sha256_pair(consumer, f->topic, strlen(f->topic), t.key);
     hash_message(f, t.message);
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)

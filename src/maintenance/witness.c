@@ -126,23 +126,9 @@ enum witness_verdict postbag__witness_judge(const struct witness_note *current,
 static void hash(const void *bytes, size_t len, void *out, size_t size)
 {
     uint8_t digest[SHA256_BYTES];
-    struct sha256 h;
 
-    postbag__sha256_begin(&h);
-    postbag__sha256_field(&h, "postbag witness", 15);
-    postbag__sha256_field(&h, bytes, len);
-    postbag__sha256_end(&h, digest);
+    postbag__sha256_pair("postbag witness", bytes, len, digest);
     memcpy(out, digest, size);
-}
-
-/* Copies column 0 to `out`, but only if it has 16 bytes. */
-static void read_id(struct stmt *s, uint8_t out[16])
-{
-    size_t len;
-    const void *bytes = postbag__col_bytes(s, 0, &len);
-
-    if (len == 16)
-        memcpy(out, bytes, len);
 }
 
 static int read_stream(struct file_witness *w)
@@ -152,7 +138,7 @@ static int read_stream(struct file_witness *w)
         "SELECT value FROM outbox_meta WHERE key = '" META_STREAM "'");
 
     if (found == 1)
-        read_id(&s, w->current.stream);
+        (void)postbag__col_copy(&s, 0, w->current.stream, 16);
     postbag__finish(&s);
     return found < 0 ? found : POSTBAG_OK;
 }
@@ -194,7 +180,7 @@ static int read_record(struct file_witness *w, struct witness_note *out)
 
     memset(out, 0, sizeof(*out));
     if (found == 1) {
-        read_id(&s, out->machine);
+        (void)postbag__col_copy(&s, 0, out->machine, 16);
         out->file = (uint64_t)postbag__col_i64(&s, 1);
     }
     postbag__finish(&s);

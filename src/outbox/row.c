@@ -44,17 +44,6 @@ static const char *find_damage(struct stmt *s, int first)
     return NULL;
 }
 
-static int read_id(struct stmt *s, int col, struct postbag_id *out)
-{
-    size_t len;
-    const void *bytes = postbag__col_bytes(s, col, &len);
-
-    if (bytes == NULL || len != sizeof(out->b))
-        return POSTBAG_ECORRUPT;
-    memcpy(out->b, bytes, len);
-    return POSTBAG_OK;
-}
-
 static int is_priority(int64_t n)
 {
     return n >= 0 && n <= 3;
@@ -65,7 +54,7 @@ static int check(struct stmt *s, int first, struct row *out)
 {
     const char *wrong = find_damage(s, first);
 
-    if (wrong == NULL && read_id(s, first, &out->id) != POSTBAG_OK)
+    if (wrong == NULL && !postbag__col_copy(s, first, out->id.b, 16))
         wrong = "id";
     if (wrong == NULL && !is_priority(postbag__col_i64(s, first + 8)))
         wrong = "priority";

@@ -64,9 +64,7 @@ static int load(struct db *db, const char *dest, struct streams *out,
 
     out->count = 0;
     if (err == 1) {
-        bytes = postbag__col_bytes(&s, 0, &len);
-        if (len == 16)
-            memcpy(last, bytes, len);
+        (void)postbag__col_copy(&s, 0, last, 16);
         bytes = postbag__col_bytes(&s, 1, &len);
         *acked = postbag__col_i64(&s, 2);
         if (len >= sizeof(struct stream) && len <= sizeof(out->list) &&

@@ -404,7 +404,6 @@ static int substitute_id(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
     enum no_id_policy no_id = i->no_id;
-    struct sha256 h;
     int err = POSTBAG_OK;
 
     if (i->own_no_identity != NULL)
@@ -413,10 +412,7 @@ static int substitute_id(
         no_id = NO_ID_UNPROTECTED;
     if (no_id == NO_ID_UNPROTECTED)
         return random_id(i, out);
-    postbag__sha256_begin(&h);
-    postbag__sha256_text(&h, f->topic);
-    postbag__sha256_field(&h, f->payload, f->payload_len);
-    postbag__sha256_end(&h, out->id);
+    postbag__sha256_pair(f->topic, f->payload, f->payload_len, out->id);
     out->id_len = SHA256_BYTES;
     out->place = "a hash of topic and payload";
     out->found = no_id == NO_ID_HASH;

@@ -46,12 +46,7 @@ enum {
 static void hash_route(
     const char *consumer, const char *topic, uint8_t out[SHA256_BYTES])
 {
-    struct sha256 h;
-
-    postbag__sha256_begin(&h);
-    postbag__sha256_field(&h, consumer, strlen(consumer));
-    postbag__sha256_field(&h, topic, strlen(topic));
-    postbag__sha256_end(&h, out);
+    postbag__sha256_pair(consumer, topic, strlen(topic), out);
 }
 
 static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
@@ -160,14 +155,10 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
         SQL_BLOB(out->route, SHA256_BYTES), SQL_COLUMNS(command, 3, 1),
         SQL_BLOB_IF(may_match_payload, payload, SHA256_BYTES));
     if (found == 1) {
-        size_t len;
-        const void *hash = postbag__col_bytes(&s, 3, &len);
-
         out->serial = postbag__col_i64(&s, 0);
         out->chain = postbag__col_i64(&s, 1);
         out->is_over_budget = postbag__col_i64(&s, 2) != 0;
-        if (len == SHA256_BYTES)
-            memcpy(out->payload, hash, len);
+        (void)postbag__col_copy(&s, 3, out->payload, SHA256_BYTES);
     }
     postbag__finish(&s);
     return found < 0 ? found : POSTBAG_OK;
