@@ -9,7 +9,6 @@
  * ORs 0 into the word, so the value stays the same, even if another process writes
  * to it at the same time.  The call wakes no thread.
  */
-#include <limits.h>
 #include <linux/futex.h>
 #include <sys/syscall.h>
 #include <unistd.h>

@@ -4,16 +4,12 @@
  * admin_dest.c. */
 #include "admin/admin.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/live_path.h"
 #include "base/mem.h"
 #include "base/side_file.h"
-#include "db/db.h"
 #include "db/write_turn.h"
 #include "disk/disk.h"
 #include "outbox/dest_store.h"

@@ -4,7 +4,6 @@
  * the caller's thread.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "admin/admin.h"
 #include "base/abi.h"

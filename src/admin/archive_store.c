@@ -11,7 +11,6 @@
  */
 #include "admin/archive_store.h"
 
-#include "db/db.h"
 #include "query/list_store.h"
 #include "schema/schema.h"
 

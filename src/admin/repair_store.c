@@ -3,11 +3,9 @@
 #include "admin/repair_store.h"
 
 #include "base/error.h"
-#include "db/db.h"
 #include "outbox/held_state.h"
 #include "outbox/held_store.h"
 #include "outbox/row.h"
-#include "schema/schema.h"
 
 /* One transaction requeues or replays about this many bytes. */
 enum { STEP_BYTES = 128 * 1024, REPLAY_STEP_BYTES = 1024 * 1024 };

@@ -6,7 +6,6 @@
  */
 #include "base/live_path.h"
 
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -4,8 +4,6 @@
 #ifndef POSTBAG_SRC_TOPICFILTER_H
 #define POSTBAG_SRC_TOPICFILTER_H
 
-#include <stddef.h>
-
 /* Returns 1 if the filter has 1 to 65535 bytes, each + or # is alone in its
  * level, and # is last.  Otherwise 0. */
 int postbag__filter_is_valid(const char *filter);

@@ -4,7 +4,6 @@
 #ifndef POSTBAG_SRC_DB_HANDLE_H
 #define POSTBAG_SRC_DB_HANDLE_H
 
-#include <stddef.h>
 #include <stdint.h>
 
 #include "postbag/postbag.h"

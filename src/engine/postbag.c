@@ -6,17 +6,12 @@
  * After postbag_start, that thread runs a loop: it steps the engine, and then waits
  * for more work.  An application can instead call postbag_step from its own loop.
  */
-#include <stdatomic.h>
-#include <string.h>
 
+#include "engine/postbag.h"
 #include "base/abi.h"
-#include "base/burst.h"
 #include "base/config.h"
 #include "base/error.h"
 #include "base/mem.h"
-#include "engine/engine.h"
-#include "engine/postbag.h"
-#include "postbag/inbox.h"
 #include "postbag/postbag.h"
 #include "postbag/stats.h"
 

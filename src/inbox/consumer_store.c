@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/db.h"
-#include "schema/meta_keys.h"
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 

@@ -4,7 +4,6 @@
 #include "inbox/inbox_limit.h"
 
 #include "base/error.h"
-#include "db/db.h"
 #include "outbox/limit_store.h"
 
 int postbag__has_kept_table(struct db *db)

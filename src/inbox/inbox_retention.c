@@ -8,7 +8,6 @@
  */
 #include "inbox/inbox_retention.h"
 
-#include "db/db.h"
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
 #include "inbox/retained.h"

@@ -12,7 +12,6 @@
 #include "base/error.h"
 #include "base/rfc3339.h"
 #include "base/shared.h"
-#include "db/db.h"
 #include "inbox/versions/versions.h"
 
 /* This text must match the WHERE clause of the partial indexes inbox_due and

@@ -19,7 +19,6 @@
 #include "base/arena.h"
 #include "base/moment.h"
 #include "db/db.h"
-#include "db/query.h"
 #include "inbox/inbox_errors.h"
 #include "postbag/port.h"
 

@@ -28,7 +28,6 @@
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
-#include "db/wal.h"
 #include "db/write_turn.h"
 #include "inbox/decoder.h"
 #include "inbox/duplicates.h"

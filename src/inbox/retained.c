@@ -2,7 +2,6 @@
 /* See retained.h. */
 #include "inbox/retained.h"
 
-#include "db/db.h"
 #include "db/wal.h"
 
 #include <string.h>

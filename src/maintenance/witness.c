@@ -11,7 +11,6 @@
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/side_file.h"
-#include "db/db.h"
 #include "schema/meta_keys.h"
 
 static const int64_t every_us = INT64_C(600) * 1000 * 1000;

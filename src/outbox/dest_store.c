@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/db.h"
 #include "outbox/discard_store.h"
 #include "outbox/profile_store.h"
 #include "schema/meta_keys.h"

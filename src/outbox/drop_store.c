@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "outbox/drop_store.h"
 
-#include "db/db.h"
 #include "schema/drop_sql.h"
 
 #define THE_ROW "o.seq = ?1 AND " POSTBAG__MAY_DROP

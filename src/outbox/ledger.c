@@ -4,7 +4,6 @@
 
 #include "base/lesser.h"
 #include "outbox/lost_store.h"
-#include "schema/schema.h"
 
 void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
 {

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/db.h"
 
 /* ---- the trigger ---- */
 

@@ -12,9 +12,7 @@
  */
 #include "outbox/purge_store.h"
 
-#include "base/error.h"
 #include "base/lesser.h"
-#include "db/db.h"
 #include "outbox/gauge.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"

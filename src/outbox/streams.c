@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/hex.h"
-#include "db/db.h"
 #include "schema/meta_keys.h"
 
 /* Each database stores one stream id of its own.  The ids of a destination's

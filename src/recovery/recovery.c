@@ -6,7 +6,6 @@
 
 #include "base/error.h"
 #include "base/lesser.h"
-#include "db/db.h"
 #include "db/header_mask.h"
 #include "db/write_turn.h"
 #include "outbox/lost_store.h"

@@ -12,7 +12,6 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/moment.h"
-#include "db/db.h"
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
 #include "outbox/lost_store.h"

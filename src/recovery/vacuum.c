@@ -12,7 +12,6 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "db/db.h"
 #include "db/page_check.h"
 #include "db/stand_in.h"
 #include "schema/meta_keys.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/error.h"
 #include "db/page_check.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"

@@ -18,7 +18,6 @@
 #include "db/db_json5.h"
 #include "outbox/lost_store.h"
 #include "schema/meta_keys.h"
-#include "schema/schema.h"
 
 struct never {
     const char *column;

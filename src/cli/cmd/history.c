@@ -12,7 +12,6 @@
 #include "common/progress.h"
 #include "common/when.h"
 #include "postbag/admin.h"
-#include "postbag/linux.h"
 #include "postbag/stats.h"
 
 /* ---- archive ----------------------------------------------------------- */

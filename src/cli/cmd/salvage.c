@@ -2,7 +2,6 @@
 /* doctor --salvage: copies the readable data to a new database. */
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -2,7 +2,6 @@
 /* See out.h. */
 #include "common/out.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>

@@ -3,7 +3,6 @@
 #include "config/databases.h"
 
 #include <glob.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 

@@ -9,7 +9,6 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "db/db.h"
-#include "db/wal.h"
 #include "inbox/inbox_room.h"
 #include "outbox/gauge.h"
 #include "outbox/writer.h"

@@ -22,7 +22,6 @@
 #include "base/utf8.h"
 #include "db/db.h"
 #include "db/rest.h"
-#include "db/wal.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
