@@ -329,15 +329,6 @@ static unsigned is_empty(struct paho *t)
     return count == 0;
 }
 
-static void append(struct cork *c, struct queued *p)
-{
-    if (c->count++ == 0)
-        c->first = p;
-    else
-        c->last->next = p;
-    c->last = p;
-}
-
 static void drop_first(struct cork *c)
 {
     struct queued *p = c->first;
@@ -377,7 +368,11 @@ static int publish_or_queue(struct paho *t, const struct publish *m)
     if (p == NULL)
         return POSTBAG_ENOMEM;
     pthread_mutex_lock(&t->lock);
-    append(&t->cork, p);
+    if (t->cork.count++ == 0)
+        t->cork.first = p;
+    else
+        t->cork.last->next = p;
+    t->cork.last = p;
     unsigned is_puback_due = t->used_slots > t->cork.count;
     pthread_mutex_unlock(&t->lock);
     if (!t->is_corked || !is_puback_due)

@@ -19,8 +19,8 @@
 #include "db/padding.h"
 #include "disk/disk.h"
 #include "postbag/admin.h"
-#include "recovery/recovery.h"
 #include "recovery/recreate.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 /* ---- create ---- */
@@ -265,13 +265,13 @@ static int drop_filler(struct layout *l)
                              : err;
 }
 
-/* Computes the batch size, and checks that the disk has enough space.  It
- * checkpoints first, so that the file's size is up to date. */
-static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
+static int lay_out(struct layout *l, const struct postbag_admin_config *c,
     int64_t db_bytes, int64_t wal_bytes)
 {
     int err = SQL_GET(&l->db, "PRAGMA page_size", SQL_TO(&l->page_size));
+    struct postbag_fault first;
 
+    /* Checkpoint first, so that the file's size is up to date. */
     if (err == POSTBAG_OK)
         err = postbag__checkpoint(&l->db, NULL, NULL);
     if (err == POSTBAG_OK)
@@ -281,18 +281,9 @@ static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
     l->batch = 1 + wal_bytes / (OVERFLOW_PAGES * (l->page_size + FRAME_HEADER));
     l->rows = l->batch;
     err = check_free_space(l, c);
-    l->is_begun = err == POSTBAG_OK;
-    return err;
-}
-
-static int lay_out(struct layout *l, const struct postbag_admin_config *c,
-    int64_t db_bytes, int64_t wal_bytes)
-{
-    int err = plan_layout(l, c, db_bytes, wal_bytes);
-    struct postbag_fault first;
-
     if (err != POSTBAG_OK)
         return err;
+    l->is_begun = 1;
     err = fill(l, c, db_bytes);
     /* Record the WAL's preallocated size, so that the relay does not shrink the
      * WAL below it. */
@@ -336,7 +327,7 @@ static int lay_out_alone(const struct postbag_admin_config *c, int64_t db_bytes,
         &l.db, c->db_path, DB_ALONE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
     if (err == POSTBAG_OK)
-        err = postbag__damage_count(&l.db, &l.repairs);
+        err = postbag__db_meta(&l.db, META_DAMAGE_FOUND, &l.repairs);
     if (err == POSTBAG_OK) {
         (void)postbag__resize_spare(c->port, &l.db, 0);
         err = lay_out(&l, c, db_bytes, wal_bytes);

@@ -5,6 +5,7 @@
 #include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/ledger.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 enum { BUSY_US = 100 * 1000 };
@@ -123,7 +124,7 @@ int postbag__repair_reload(struct repair *r, int64_t now_us)
 int postbag__repair_read_damage(struct repair *r)
 {
     int64_t count = 0;
-    int err = postbag__damage_count(r->ctx->db, &count);
+    int err = postbag__db_meta(r->ctx->db, META_DAMAGE_FOUND, &count);
 
     if (err == POSTBAG_OK)
         r->ctx->shared->meter.database_damage.count = (unsigned)count;
@@ -236,7 +237,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
     if (r->ctx->lease->is_owner)
         err = postbag__sender_save(r->sender, now_us, 1);
     if (err == POSTBAG_EBUSY) {
-        postbag__recovery_postpone(check, now_us + BUSY_US);
+        check->due_us = now_us + BUSY_US;
         return err;
     }
     newest = greater(newest, r->witness->noted);

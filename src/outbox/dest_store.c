@@ -74,16 +74,6 @@ static int add_from_now(struct db *db, const char *name)
         SQL_TEXT(name));
 }
 
-static int add(struct db *db, const char *name, enum postbag_from from)
-{
-    int err = postbag__schema_find_dest(db, name);
-
-    if (err != POSTBAG_ENOTFOUND)
-        return err;
-    return from == POSTBAG_FROM_OLDEST ? postbag__schema_add_dest(db, name)
-                                       : add_from_now(db, name);
-}
-
 /* ---- removing ---- */
 
 /* Deletes a destination's rows from every table except the log.  Messages that
@@ -148,7 +138,13 @@ int postbag__dest_add(struct db *db, const char *name, enum postbag_from from)
 
     if (err == POSTBAG_OK)
         err = postbag__begin(db, DB_FULL);
-    return err == POSTBAG_OK ? postbag__db_end(db, add(db, name, from)) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__schema_find_dest(db, name);
+    if (err == POSTBAG_ENOTFOUND)
+        err = from == POSTBAG_FROM_OLDEST ? postbag__schema_add_dest(db, name)
+                                          : add_from_now(db, name);
+    return postbag__db_end(db, err);
 }
 
 int postbag__dest_remove(struct db *db, const char *name)

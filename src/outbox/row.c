@@ -65,21 +65,16 @@ static int check(struct stmt *s, int first, struct row *out)
         "a row is damaged: its %s cannot be", wrong);
 }
 
-static void read_boot(struct stmt *s, int col, struct row *out)
-{
-    size_t len;
-    const void *bytes = postbag__col_bytes(s, col, &len);
-
-    if (bytes != NULL && len >= BOOT_MARK)
-        memcpy(out->boot, bytes, BOOT_MARK);
-    out->is_unsynced = len == UNSYNCED_BOOT_BYTES;
-}
-
 void postbag__row_read_age(struct stmt *s, int first, struct row *out)
 {
+    size_t len;
+    const void *boot = postbag__col_bytes(s, first + 2, &len);
+
     out->ttl_ms = postbag__col_i64(s, first);
     out->created_ms = postbag__col_i64(s, first + 1);
-    read_boot(s, first + 2, out);
+    if (boot != NULL && len >= BOOT_MARK)
+        memcpy(out->boot, boot, BOOT_MARK);
+    out->is_unsynced = len == UNSYNCED_BOOT_BYTES;
     out->mono_ms = postbag__col_i64(s, first + 3);
 }
 

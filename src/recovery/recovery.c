@@ -34,16 +34,6 @@ void postbag__recovery_note(
         postbag__recovery_suspect(r, now_us);
 }
 
-void postbag__recovery_postpone(struct recovery *r, int64_t due_us)
-{
-    r->due_us = due_us;
-}
-
-int postbag__damage_count(struct db *db, int64_t *out)
-{
-    return postbag__db_meta(db, META_DAMAGE_FOUND, out);
-}
-
 static int note_damage(struct db *db)
 {
     return postbag__exec(db,

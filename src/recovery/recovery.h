@@ -47,14 +47,10 @@ void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
  * arguments are 0 and `r` holds no earlier sign, this function does nothing. */
 void postbag__recovery_note(
     struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
-void postbag__recovery_postpone(struct recovery *r, int64_t due_us);
 /* Checks the message tables for damage and repairs them.  Call this once
  * r->due_us is reached.  `newest` is the highest seq that the caller has seen.
  * After an error nothing has changed, and another check is planned. */
 POSTBAG_CHECK int postbag__recovery_run(struct recovery *r, struct db *db,
     struct shared *shared, int64_t newest, struct recovered *out);
-
-/* How often damage was found in this file since its last vacuum. */
-POSTBAG_CHECK int postbag__damage_count(struct db *db, int64_t *out);
 
 #endif

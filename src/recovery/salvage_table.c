@@ -361,17 +361,6 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
     return resolve_duplicate(w, key);
 }
 
-/* Returns how many rows in succession, including the current one, have had a
- * rowid beyond `end`.  A scan stops only at the second such row, because a
- * single one may just have a damaged rowid. */
-static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
-{
-    int64_t key = postbag__col_i64(s, 0);
-
-    x->beyond = (down ? key < end : key > end) ? x->beyond + 1 : 0;
-    return x->beyond;
-}
-
 /*
  * Copies the rows with rowids from `at` to `end`, descending if `down` is set.
  * Returns ECORRUPT if it meets damage; x->last is then the last rowid that was
@@ -387,11 +376,14 @@ static int walk(
 
     memset(x, 0, sizeof(*x));
     for (; got == 1; got = postbag__row(&s)) {
-        int beyond = is_over(&s, down, end, x);
+        int64_t key = postbag__col_i64(&s, 0);
 
-        if (beyond == 0)
+        /* Stop only at the second row in succession beyond `end`, because a single
+ * one may just have a damaged rowid. */
+        x->beyond = (down ? key < end : key > end) ? x->beyond + 1 : 0;
+        if (x->beyond == 0)
             err = take_row(w, &s, down, x);
-        if (err != POSTBAG_OK || beyond > 1)
+        if (err != POSTBAG_OK || x->beyond > 1)
             break;
     }
     if (got < 0)

@@ -30,21 +30,6 @@ static const char drop_indexes[] =
     " FROM sqlite_schema WHERE type = 'index' AND name GLOB '" PREFIX "*'";
 
 /*
- * Returns ECORRUPT if the freelist is damaged.  The temporary indexes for the
- * vacuum take their pages from that list, and could then overwrite data.
- */
-static int check_freelist(struct db *db)
-{
-    struct page_check check = {0};
-    int err = postbag__check_pages(db, &check);
-
-    if (err == POSTBAG_OK && check.is_freelist_damaged)
-        return postbag__fail(&db->fault, POSTBAG_ECORRUPT,
-            "the database is damaged: run postbag doctor");
-    return err;
-}
-
-/*
  * Sets *out to the statements that the query generates. If there are none, *out
  * stays NULL.
  */
@@ -78,12 +63,18 @@ static int run_generated(struct db *db, const char *query)
 
 int postbag__vacuum_check(struct db *reader)
 {
+    struct page_check check = {0};
     char *sql = NULL;
     int err = generate(reader, add_indexes, &sql);
 
+    /* The temporary indexes take their pages from the freelist, and could overwrite
+ * data if that is damaged. */
     if (sql != NULL)
-        err = check_freelist(reader);
+        err = postbag__check_pages(reader, &check);
     postbag__free(sql);
+    if (err == POSTBAG_OK && check.is_freelist_damaged)
+        return postbag__fail(&reader->fault, POSTBAG_ECORRUPT,
+            "the database is damaged: run postbag doctor");
     return err;
 }
 
