@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
+/** @file
  * Helpers for C++11 and later, with exceptions.  Without exceptions, use
  * postbag_end().  docs/guides/c.md has an example.
  */
