@@ -18,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "tls_validity.h"
 #include "workarounds/workarounds.h"
 
 #define EXITING "no connection: the process is exiting, and OpenSSL shuts down"

@@ -454,6 +454,9 @@ void postbag__paho_tls_end(struct paho *t);
 void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out);
 /* Stores in *link the expiry times of our certificate and of the broker's. */
 void postbag__paho_tls_report(const struct paho *t, struct postbag_link *link);
+/* The transport's operation `validity` (tls_files.c), which reads cert_file. */
+void postbag__paho_validity(
+    struct postbag_transport *base, int64_t *start_s, int64_t *end_s);
 /* Returns 1 if the TLS handshake of this connection attempt has started. */
 unsigned postbag__paho_tls_is_begun(const struct paho *t);
 /* Describes the TLS handshake's failure in `out`.  Returns 0 if no cause is

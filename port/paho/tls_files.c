@@ -18,7 +18,6 @@
 
 #include "text.h"
 #include "tls_state.h"
-#include "tls_validity.h"
 #include "workarounds/workarounds.h"
 
 int64_t postbag__paho_tls_seconds(const ASN1_TIME *date)

@@ -290,6 +290,7 @@ void postbag__outbound_report(
     facts->server = is_up ? l->info.server + 1 : 0;
     /* Report these even while the link is down, because an expired certificate may
      * be the cause. */
+    facts->own_certificate_start_s = l->certificate_start_s;
     facts->own_certificate_end_s = l->info.own_certificate_end_s;
     facts->server_certificate_end_s = l->info.server_certificate_end_s;
     if (l->state == LINK_WAITING)

@@ -19,6 +19,7 @@
 #include "doctor/lazytime.h"
 #include "doctor/probe.h"
 #include "doctor/relay_steps.h"
+#include "mqtt/link_certificate.h"
 #include "postbag/admin.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
@@ -109,6 +110,7 @@ static void ask_relay(const struct report *r, struct login *out)
             .keepalive_s = s->keepalive_s,
             .own_certificate_end_s = r->live.own_certificate_end_s,
             .server_certificate_end_s = r->live.server_certificate_end_s};
+    out->own_start_s = r->live.own_certificate_start_s;
     (void)snprintf(out->error, sizeof(out->error), "%s", why);
     out->path_warning = steps_path_warning(why);
     if (out->path_warning == NULL && r->relay != RELAY_STOPPED)
@@ -248,19 +250,15 @@ static void limit_plain(const char *name, uint32_t value)
         (void)printf(", %s %lu", name, (unsigned long)value);
 }
 
-static void certificate_marked(const char *whose, int64_t end_s)
+static void certificate_marked(
+    const char *whose, int64_t start_s, int64_t end_s)
 {
-    /* Warn 30 days before the certificate expires, as the relay's log does. */
-    enum { SOON_S = 30 * 86400 };
-    int64_t left_s = end_s - when_wall_ms() / 1000;
+    static const enum mark marks[] = {MARK_OK, MARK_WARN, MARK_FAIL};
 
     if (end_s == 0)
         return;
-    if (left_s <= 0)
-        mark_line(MARK_FAIL);
-    else
-        mark_line(left_s < SOON_S ? MARK_WARN : MARK_OK);
-    certificate_plain(whose, end_s);
+    mark_line(marks[certificate_state(start_s, end_s, when_wall_ms() / 1000)]);
+    certificate_print(stdout, whose, end_s);
 }
 
 static void broker_plain(const char *dest, const struct login *b)
@@ -277,8 +275,8 @@ static void broker_plain(const char *dest, const struct login *b)
     (void)fputc('\n', stdout);
     if (b->path_warning != NULL)
         line(MARK_WARN, "path: %s", b->path_warning);
-    certificate_marked("ours", b->link.own_certificate_end_s);
-    certificate_marked("the broker's", b->link.server_certificate_end_s);
+    certificate_marked("ours", b->own_start_s, b->link.own_certificate_end_s);
+    certificate_marked("the broker's", 0, b->link.server_certificate_end_s);
 }
 
 static void libraries_plain(void)

@@ -14,6 +14,7 @@
 struct login {
     /* link.mqtt_version is 0 if the login failed. */
     struct postbag_link link;
+    int64_t own_start_s; /* our certificate's notBefore, or 0 */
     char error[280];
     /* A warning about the network path, or NULL. */
     const char *path_warning;

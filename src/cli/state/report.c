@@ -295,11 +295,6 @@ void certificate_print(FILE *to, const char *whose, int64_t end_s)
         out_line(to, "certificate  %s, expires %s (EXPIRED)", whose, end);
 }
 
-void certificate_plain(const char *whose, int64_t end_s)
-{
-    certificate_print(stdout, whose, end_s);
-}
-
 /* ---- reading the database and the relays' state files ------------------ */
 
 /* Handle the result of a library call.  If the error means a damaged database,

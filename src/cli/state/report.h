@@ -152,7 +152,5 @@ int64_t report_empty_in_ms(const struct report *r);
 /* Print a line that says when a certificate expires.  `whose` names the
  * certificate's owner, such as "the broker's".  Prints nothing if end_s is 0. */
 void certificate_print(FILE *to, const char *whose, int64_t end_s);
-/* Like certificate_print, to stdout. */
-void certificate_plain(const char *whose, int64_t end_s);
 
 #endif
