@@ -31,10 +31,12 @@
  * from that in inbox_dead_reply. */
 int postbag__harmless_dead_read(struct db *db, struct postbag_database *out)
 {
+    int has_replies = postbag__has_column(db, "inbox_dead_reply", "status");
+
     if (out->inbox_dead == 0)
         return POSTBAG_OK;
     return SQL_GET(db,
-        postbag__has_column(db, "inbox_dead_reply", "status")
+        has_replies
             ? COUNT_HARMLESS(
                   "sum(NOT " IS_REQUEST " AND processed_ms = (SELECT dead_ms"
                   " FROM inbox_dead_reply r WHERE r.arrival = inbox.arrival"
