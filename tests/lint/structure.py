@@ -50,7 +50,7 @@ BACKEND_USES = {
     "settings": ["store"],
     "push": ["report", "mqtt"],
     "worker": ["push", "settings"],
-    "web": ["push"],
+    "web": ["push", "settings"],
     "cli": ["worker", "web"],
     "__main__": ["cli"],
 }
