@@ -61,8 +61,8 @@ static int reply_count(struct request *r, const char *name, int64_t n, int err)
          " substr(hex(id), 21)))," DETAILS " created_ms", \
         "outbox_held WHERE dest = ?1 AND " which)
 #define COMMANDS(which) \
-    LIST("'id', substr(iif(typeof(id) = 'blob', lower(hex(id)), id), 1, " \
-         "64)," DETAILS " received_ms", \
+    LIST("'id', substr(iif(typeof(id) = 'blob', lower(hex(id)), id)," \
+         " 1, 64)," DETAILS " received_ms", \
         which)
 /* The requests themselves, whose consumer is ?3, are left out. */
 #define DEAD "inbox WHERE state = 'dead' AND consumer <> ?3"

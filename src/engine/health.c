@@ -14,6 +14,9 @@
  * pause, up to 43 minutes. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 enum { READ_US = 60 * 1000000 };
+/* Reading the status visits each unconfirmed row, and a resend has very many.  So
+ * the pause between two reads is at least this long for each row. */
+enum { ROW_PAUSE_US = 2000 };
 /* The inbound link must be down for this long before the health message reports it.
  * After an outage, that link usually comes up a little later than the outbound
  * link. */
@@ -49,9 +52,9 @@ static size_t describe(
     char ledger[208];
     char unconfirmed[40] = "";
 
-    h->read_us = now_us + READ_US;
     postbag__rfc3339(now.wall_ms, at);
     int err = postbag__findings_read(&h->findings, h->ctx, &now, &status);
+    h->read_us = now_us + greater(READ_US, status.unconfirmed * ROW_PAUSE_US);
     h->backlog = status.pending + status.unconfirmed;
     if (status.receipts)
         (void)snprintf(unconfirmed, sizeof(unconfirmed),
@@ -118,7 +121,7 @@ static int has_drained(struct health *h, int64_t now_us)
     int err = postbag__status_read(h->ctx->db, h->ctx->config->dest, &now, &s);
 
     h->commits = h->ctx->db->commits;
-    h->backlog_us = now_us + REST_US;
+    h->backlog_us = now_us + greater(REST_US, s.unconfirmed * ROW_PAUSE_US);
     h->backlog = s.pending + s.unconfirmed;
     return err == POSTBAG_OK &&
            (h->backlog == 0 ||

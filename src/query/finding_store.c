@@ -105,8 +105,8 @@ void postbag__refused_topic_read(
 {
     struct stmt s;
     int found = SQL_SELECT(db, &s,
-        "SELECT name FROM (SELECT substr(topic, 1, ?2) AS "
-        "name, " HELD_WAITS_AFTER_REFUSAL
+        "SELECT name FROM (SELECT substr(topic, 1, ?2) AS name,"
+        " " HELD_WAITS_AFTER_REFUSAL
         " AS refused FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
         " AND priority IN (0, 1, 2, 3) AND due_boot >= x'' LIMIT 200)"
         " WHERE refused GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 1",

@@ -379,7 +379,7 @@ static int walk(
         int64_t key = postbag__col_i64(&s, 0);
 
         /* Stop only at the second row in succession beyond `end`, because a single
- * one may just have a damaged rowid. */
+         * one may just have a damaged rowid. */
         x->beyond = (down ? key < end : key > end) ? x->beyond + 1 : 0;
         if (x->beyond == 0)
             err = take_row(w, &s, down, x);

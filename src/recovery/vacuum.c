@@ -68,7 +68,7 @@ int postbag__vacuum_check(struct db *reader)
     int err = generate(reader, add_indexes, &sql);
 
     /* The temporary indexes take their pages from the freelist, and could overwrite
- * data if that is damaged. */
+     * data if that is damaged. */
     if (sql != NULL)
         err = postbag__check_pages(reader, &check);
     postbag__free(sql);

@@ -18,6 +18,7 @@ static const char cost_of_mqtt_311[] =
     "loss.\n"
     "- Messages are wrapped in JSON, which makes a binary one a third larger.\n"
     "- So are commands: a handler finds its arguments in the member \"data\".\n"
+    "  postbag_arguments and the clients' arguments() unwrap them.\n"
     "- The broker decides how long commands wait for an absent device.\n"
     "If the broker has no MQTT 5, give postbag-backend run --mqtt-version "
     "3.1.1.";
