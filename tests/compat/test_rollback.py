@@ -818,6 +818,14 @@ class BackEnd(Case):
         return [payload for payload, in release.query(
             self.backend, "SELECT payload FROM postbag_message")]
 
+    def start_worker(self, source, turn):
+        worker = self.keep(rig.Process(self.folder, f"worker{turn}", [
+            test_receipts.PYTHON, "-B", "-m", "postbag_backend", "run",
+            self.mosquitto.uri("mqtt"), "--db", self.backend],
+            {"PYTHONPATH": str(source / "port/backend")}))
+        self.mosquitto.wait_err("Sending SUBACK to postbag-backend", turn)
+        return worker
+
     def test_back_ends_of_both_versions_apply_each_message_once(self):
         """Runs the current back end with the old relay, and the old back end
         with the current relay. All messages are replayed after each of these
@@ -828,15 +836,27 @@ class BackEnd(Case):
         turns = ((release.HERE.parents[1], self.old),
                  (released.source(self.version), rig.COMMAND))
         for turn, (source, build) in enumerate(turns * 2, 1):
-            worker = self.keep(rig.Process(self.folder, f"worker{turn}", [
-                test_receipts.PYTHON, "-B", "-m", "postbag_backend", "run",
-                self.mosquitto.uri("mqtt"), "--db", self.backend],
-                {"PYTHONPATH": str(source / "port/backend")}))
-            self.mosquitto.wait_err("Sending SUBACK to postbag-backend", turn)
+            worker = self.start_worker(source, turn)
             self.take_over(build, self.put)
             self.assertEqual(worker.end(), 0, worker.err())
             self.assertCountEqual(self.received(), self.expected)
             self.ok("replay", "--from", "1")
+
+    def test_gateway_and_back_end_fall_back_after_a_kill_in_a_drain(self):
+        self.begin()
+        self.backend = os.path.join(self.folder, "backend.db")
+        self.options = {**self.options, "bulk_rate": 50}
+        for _ in range(300):
+            self.put()
+        worker = self.start_worker(release.HERE.parents[1], 1)
+        relay = self.start(rig.COMMAND)
+        rig.wait_for(lambda: len(self.received()) > 20, "the drain runs")
+        worker.kill()
+        relay.kill()
+        self.assertLess(len(self.received()), 300)
+        self.start_worker(released.source(self.version), 2)
+        self.take_over(self.old, self.put)
+        self.assertCountEqual(self.received(), self.expected)
 
 
 class DroppedTables050(DroppedTables):
