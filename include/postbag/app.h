@@ -51,7 +51,7 @@ struct postbag_app_config {
     size_t struct_size;
     /** The engine's options and callbacks.  Leave db_path and the transports
         unset.  Without a log callback, log lines go to stderr, except those of
-        the debug level. */
+        the debug level, which need option log_attempts. */
     const struct postbag_config *options;
     /** TLS, credentials and the other MQTT options.  Leave uri unset. */
     const struct postbag_paho_config *mqtt;

@@ -72,7 +72,7 @@ def cancel(db: Database, args: Namespace) -> int:
                             f" ({queueing.summary(counts)})")
     if not lines and args.id is not None:
         raise Error(f"{safe(args.gateway)} has no command {safe(args.id)} to"
-                    " cancel; one with settings follows `set` and `unset`")
+                    " cancel; see `commands`, and use `unset` for a setting")
     print("\n".join(lines) or "Nothing waits that could be cancelled.")
     return 0
 

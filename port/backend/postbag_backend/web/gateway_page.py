@@ -16,7 +16,8 @@ from .problems import meaning, remedy
 from .server import Query, Response
 
 REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
-            "unconfirmed": "Unconfirmed", "held": "Held", "dead": "Dead",
+            "unconfirmed": "Unconfirmed", "held": "Held",
+            "dead": "Dead on the gateway",
             "dropped": "Dropped", "delivered": "Delivered",
             "interval_s": "Report interval"}
 MESSAGES = 10
@@ -47,12 +48,12 @@ def render(db: Database, query: Query) -> Response:
                  "Settled", "Sends:number", "Detail:wide"),
                 [_command(each, now_ms) for each in commands],
                 "It has no open or recent commands."),
-        section("Dead letters", f"the newest {len(dead)} of"
+        section("Dead letters on the server", f"the newest {len(dead)} of"
                 f" {row['dead_letters']:,}"
                 if row["dead_letters"] > len(dead) else None,
                 ("Topic", "Number", "Consumer", "Received", "Error:wide"),
                 [_dead_letter(each, now_ms) for each in dead],
-                "It has no dead letters."))
+                "The server has no dead letters from it."))
 
 
 def _facts(row: Record, health: dict[str, Any], now_ms: int) -> Html:
