@@ -15,8 +15,9 @@ function searchWorker() {
   const escape = (text) => text.replace(/[&<]/g, (char) => `&#${char.charCodeAt(0)};`);
   const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
   const count = (text, pattern) => (text.match(pattern) || []).length;
+  const anySpelling = (source) => source.replace(/licen[cs]/g, "licen[cs]");
   // A match starts a word, or a part of a name with underscores.
-  const starting = (source) => new RegExp(`(?<![a-z0-9])(${source})`, "gi");
+  const starting = (source) => new RegExp(`(?<![a-z0-9])(${anySpelling(source)})`, "gi");
 
   function setUp(docs) {
     const pages = new Map(docs.map((doc) => [doc.location, doc]));
@@ -49,8 +50,8 @@ function searchWorker() {
   // Returns a list for each page, with its best section first and the page itself last.
   function search(query) {
     const words = wordsOf(query).slice(0, MAX_WORDS);
-    const terms = words.filter((word) => !STOP_WORDS.has(word))
-      .map((word) => (word.length < 3 ? `${word}\\b` : stem(word)));
+    const keywords = words.filter((word) => !STOP_WORDS.has(word));
+    const terms = keywords.map((word) => (word.length < 3 ? `${word}\\b` : stem(word)));
     if (!terms.length) return [];
     // Any three words in a row are a phrase, because the manual quotes only part of a log line.
     const phrases = words.slice(0, Math.max(1, words.length - 2))
@@ -61,10 +62,12 @@ function searchWorker() {
       const found = byTerm.map((all) => all[i]).filter(Boolean);
       const total = sum(found) + 2 * sum(byPhrase.map((all) => all[i]));
       const isNamed = wordsOf(section.title).join() === words.join();
-      return { ...section, score: total * found.length * (isNamed ? 2 : 1) };
+      // Material lists the words that a section lacks after "Missing".
+      const has = Object.fromEntries(keywords.map((word, k) => [word, byTerm[k][i] > 0]));
+      return { ...section, has, score: total * found.length * (isNamed ? 2 : 1) };
     }).filter(({ score }) => score).sort((a, b) => b.score - a.score).slice(0, MAX_RESULTS);
-    const result = ({ location, title, text, score = 0 }) => ({
-      location, score, terms: {}, title: mark(title, any), text: mark(excerpt(text, [...phrases, any]), any),
+    const result = ({ location, title, text, has = {}, score = 0 }) => ({
+      location, score, terms: has, title: mark(title, any), text: mark(excerpt(text, [...phrases, any]), any),
     });
     return [...new Set(ranked.map(({ page }) => page))].map((page) =>
       [...ranked.filter((section) => section.page === page), page].map(result));

@@ -54,6 +54,9 @@ class Site(unittest.TestCase):
     def setUpClass(cls):
         cls.root = copy_checkout(
             cls.enterClassContext(tempfile.TemporaryDirectory()))
+        # The controls cover a build folder that is not a link.
+        (cls.root / "build").symlink_to(
+            cls.enterClassContext(tempfile.TemporaryDirectory()))
         done = build(cls.root)
         if done.returncode != 0:
             raise AssertionError(done.stderr)
@@ -93,6 +96,16 @@ class Site(unittest.TestCase):
                       self.search("Error: database is locked (5)")[0])
         self.assertIn("docs/cli.html#postbag-init-db",
                       self.search("--page-size"))
+
+    def test_search_takes_both_spellings_of_licence(self):
+        self.assertCountEqual(self.search("licence"), self.search("license"))
+
+    def test_search_shows_the_word_that_a_result_lacks(self):
+        self.search("receipt zeppelin")
+        note = self.browser.find_element("class name",
+                                         "md-search-result__terms")
+        self.assertEqual(note.get_attribute("textContent"),
+                         "Missing: zeppelin")
 
     def test_reading_and_searching_ask_no_host_and_log_no_error(self):
         self.show("index.html")
