@@ -23,6 +23,7 @@ MOCK_RUNUSER = '#!/bin/sh\nexport PGUSER=$2; shift 3; exec "$@"\n'
 MOCKS = """useradd() { :; }
 systemctl() { case $* in
     stop*) kill $worker; wait $worker;;
+    kill*) kill -$3 $broker;;
     *mosquitto) kill $broker; wait $broker
         /usr/sbin/mosquitto -c broker.conf 2>broker.log & broker=$!;;
     *) env PGUSER=postbag-backend $(cat /etc/postbag-backend/main.env) \
@@ -127,6 +128,8 @@ class Fleet(harness.CliTest):
         run("$new -subj /CN=gw1 -CA ca.pem -CAkey ca.key -keyout new.key"
             " -addext basicConstraints=CA:FALSE -out new.pem")
         self.follow_up_to("## What still")
+        # A crash of the broker must not bring the old session back.
+        run("kill -9 $broker; systemctl restart mosquitto")
         self.provision("new")
         run(f"postbag init -c {CONFIG}")
         self.boot()
