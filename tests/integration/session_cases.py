@@ -126,7 +126,9 @@ class Subscriptions(Case):
         self.wait_live("sessions_lost", 1)
         broker.restart()
         self.wait_live("sessions_lost", 2)
-        rig.wait_for(lambda: "inbound" not in self.findings(), "the SUBACK")
+        rig.wait_for(
+            lambda: {"inbound", "connection"}.isdisjoint(self.findings()),
+            "both links are up")
         self.assertEqual(self.findings(), {"sessions_lost": "WARNING"})
 
     def test_qos0_commands_wait_for_a_busy_database(self):

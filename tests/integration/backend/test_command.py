@@ -217,8 +217,10 @@ class Short(Case):
         relay.end()
         self.rows(1, "SELECT 1 FROM postbag_fleet WHERE NOT online")
         self.relay("a", broker.uri("ssl"), [], *settings)
+        self.call("pause", "a.db", program=[rig.COMMAND])
         self.rows(1, "SELECT 1 FROM postbag_fleet WHERE online AND severity")
-        self.assertRegex(self.call("status"), r"\na +WARNING +yes .*inbox")
+        # The rejection was answered, so it is no problem.
+        self.assertRegex(self.call("status"), r"\na +WARNING +yes .* paused ")
 
         port = rig.free_port()
         self.start("metrics", f"--listen={port}", until="")
