@@ -49,6 +49,7 @@ def _trace(db: Database, args: Namespace) -> int:
         if not places:
             log.error("no message with this id and the source %s is known; %s",
                       _text(source), _last_message(db, gateway))
+            log.error("`inspect` shows what is dead or blocked on the gateway")
             for last in messages.newest(db, gateway, 1):
                 if last["source"] != source:
                     log.error("its last stored message has the source %.200a;"

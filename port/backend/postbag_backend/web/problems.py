@@ -131,8 +131,8 @@ PROBLEMS = {
         " clear them with `postbag-backend dismiss NAME`."),
     "lease": (
         "Its relay has crashed, hung or lost power.",
-        "Nothing is needed, because no message is lost. Find the cause if"
-        " it repeats."),
+        "Nothing is needed, because no message is lost. It ends after 15"
+        " minutes. Find the cause if it repeats."),
     "limit_drops": (
         "It has dropped messages to stay within a limit.",
         "They are lost, and `postbag-backend inspect NAME` counts them. If"
