@@ -24,7 +24,8 @@ class Storage(rig.Case):
         self.proxy = ackproxy.AckProxy(self.link.port, self.db_path)
         self.addCleanup(self.proxy.close)
         self.firmware = self.gateway(
-            self.proxy.uri(), "commands=cmd/#", "reconnect_cap_ms=300")
+            self.proxy.uri(), "commands=cmd/#", "reconnect_cap_ms=300",
+            "inbox_accept_ms=1000")
         self.link.wait_err("Sending SUBACK to gateway-in\n")
         self.firmware.wait_err("outbound link: connected")
         self.own = self.database()
