@@ -464,8 +464,9 @@ enum { POSTBAG_ANSWER_SIZE = 8192 };
  * @param request  only its consumer, topic and payload are used
  * @param reply    receives a JSON object.  If the request is refused, its member
  *                 `error` says why.
- * @return POSTBAG_OK if there is a reply.  After an error, such as EBUSY or EAGAIN,
- *         repeat the call later.
+ * @return POSTBAG_OK if there is a reply; ENOTFOUND (unknown destination), ETOOBIG
+ *         (no reply fits max_payload), ECORRUPT.  After EAGAIN, EBUSY, EIO, ENOSPC
+ *         or ENOMEM, repeat the call later.
  * @note Blocks for its commits.  Call it with no transaction open.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_answer(struct postbag_admin *a,

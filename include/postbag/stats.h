@@ -265,8 +265,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(lease, 1, 0) \
     X(age, 300, 3600) \
     X(dead, 1, 100) \
-    X(paused, 1, 0) X(refused, 1, 0) X(unconfirmed, 300, 3600) \
-        X(certificate, 1, 2)
+    X(paused, 1, 0) \
+    X(refused, 1, 0) X(unconfirmed, 300, 3600) X(certificate, 1, 2)
 
 /** The value of one row of #POSTBAG_PROBLEM_MAP. */
 struct postbag_problem {

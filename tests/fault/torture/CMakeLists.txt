@@ -6,7 +6,7 @@ if(POSTBAG_SANITIZE STREQUAL "thread")
 endif()
 add_library(postbag_torture STATIC contract.c ending.c furnish.c injector.c
   scenarios.c scenarios_admin.c scenarios_engine.c scenarios_inbox.c
-  scenarios_receipts.c scenarios_repair.c scenarios_requests.c scenarios_salvage.c
+  scenarios_receipts.c scenarios_remote.c scenarios_repair.c scenarios_requests.c scenarios_salvage.c
   scenarios_texts.c scenarios_upkeep.c scenarios_writer.c main.c fixture.c testdb.c
   torture.c)
 target_compile_definitions(postbag_torture PRIVATE

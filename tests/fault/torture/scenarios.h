@@ -39,6 +39,9 @@ extern const struct scenario scenario_set_profile, scenario_resume,
     scenario_archive, scenario_purge, scenario_purge_short,
     scenario_inbox_requeue, scenario_inbox_discard, scenario_vacuum,
     scenario_schema, scenario_contract, scenario_prepare, scenario_prepare_new;
+/* scenarios_remote.c */
+extern const struct scenario scenario_arguments, scenario_inspect,
+    scenario_resend;
 /* scenarios_salvage.c */
 extern const struct scenario scenario_salvage;
 /* scenarios_texts.c */
