@@ -207,7 +207,7 @@ class Resend(Case):
         ini = Path(self.folder, "remote.ini")
         subprocess.run(
             [rig.COMMAND, "setup", rig.nowhere(), "--offline", "--remote",
-             "--db", self.db_path, "--config", ini], check=True,
+             "--name=gw", "--db", self.db_path, "--config", ini], check=True,
             stdout=subprocess.DEVNULL)
         done = subprocess.run(
             [released.command(self.version), "relay", "--check", "--config",

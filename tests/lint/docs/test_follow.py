@@ -183,12 +183,12 @@ def before(statement):
     except sqlite3.OperationalError:
         os._exit(99)
 
-def traced(*words, **options):
-    db = connect(*words, **options)
-    db.set_trace_callback(before)
-    return db
+class Traced(sqlite3.Connection):
+    def __init__(self, *words, **options):
+        super().__init__(*words, **options)
+        self.set_trace_callback(before)
 
-sqlite3.connect = traced
+sqlite3.connect = sqlite3.Connection = Traced
 runpy.run_path(sys.argv.pop(1), run_name="__main__")
 """
 
