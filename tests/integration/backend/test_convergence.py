@@ -28,7 +28,9 @@ EXAMPLES = "boards/host/examples"
 MODULES = Path(os.environ["POSTBAG_BUILD"],
                "../clients/node_tools/node_modules").resolve()
 RELEASE_050, RELEASE_060 = "ef543d8e", "e9b54177"
-KINDS = ("c", "py", "js" if (MODULES / "better-sqlite3").exists() else "py")
+# Another test may still be compiling the driver.
+DRIVER = MODULES / "better-sqlite3/build/Debug/better_sqlite3.node"
+KINDS = ("c", "py", "js" if DRIVER.exists() else "py")
 CHANGES = 30
 
 
