@@ -78,10 +78,10 @@ static int read_inbox(
         " WHERE state IN ('due', 'deferred')) ORDER BY 1)");
 
     if (err == 1) {
-        d.inbox_dead = postbag__col_i64(&s, 0);
         postbag__findings_set(
             f, FINDING_command_age, postbag__row_age_ms(&s, 1, now) / 1000);
-        err = postbag__harmless_dead_read(db, &d);
+        if (postbag__col_i64(&s, 0) > 0)
+            err = postbag__dead_commands_read(db, &d);
         postbag__findings_set(f, FINDING_inbox,
             d.inbox_dead - d.inbox_dead_requests - d.inbox_answered);
     }

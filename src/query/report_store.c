@@ -25,23 +25,24 @@
 #define DEAD " FROM inbox WHERE state = 'dead'"
 
 #define IS_REQUEST "(consumer = 'postbag' AND topic GLOB '*/postbag/do/*')"
-#define COUNT_HARMLESS(answered) "SELECT sum" IS_REQUEST ", " answered DEAD
+#define COUNT_DEAD(answered) \
+    "SELECT count(*), sum(" INBOX_HAS_EXPIRED "), sum" IS_REQUEST \
+    ", " answered DEAD
 
 /* A requeued command may die again without a reply.  Its time of death then differs
  * from that in inbox_dead_reply. */
-int postbag__harmless_dead_read(struct db *db, struct postbag_database *out)
+int postbag__dead_commands_read(struct db *db, struct postbag_database *out)
 {
     int has_replies = postbag__has_column(db, "inbox_dead_reply", "status");
 
-    if (out->inbox_dead == 0)
-        return POSTBAG_OK;
     return SQL_GET(db,
         has_replies
-            ? COUNT_HARMLESS(
+            ? COUNT_DEAD(
                   "sum(NOT " IS_REQUEST " AND processed_ms = (SELECT dead_ms"
                   " FROM inbox_dead_reply r WHERE r.arrival = inbox.arrival"
                   " AND status = 'rejected'))")
-            : COUNT_HARMLESS("0"),
+            : COUNT_DEAD("0"),
+        SQL_TO(&out->inbox_dead), SQL_TO(&out->inbox_expired),
         SQL_TO(&out->inbox_dead_requests), SQL_TO(&out->inbox_answered));
 }
 
@@ -49,13 +50,11 @@ static int read_inbox(struct db *db, struct postbag_database *out)
 {
     struct inbox_fill fill = {0};
     int found = SQL_FIND(db,
-        "SELECT u - w, w, done_rows, dead, open_rows - u, expired"
+        "SELECT u - w, w, done_rows, open_rows - u"
         " FROM (SELECT count(*) AS u" UNFINISHED "),"
-        " (SELECT count(*) AS w" DEFERRED "), (SELECT count(*) AS dead,"
-        "  sum(" INBOX_HAS_EXPIRED ") AS expired" DEAD "), inbox_sum",
+        " (SELECT count(*) AS w" DEFERRED "), inbox_sum",
         SQL_TO(&out->inbox_due), SQL_TO(&out->inbox_deferred),
-        SQL_TO(&out->inbox_done), SQL_TO(&out->inbox_dead),
-        SQL_TO(&out->inbox_claimed), SQL_TO(&out->inbox_expired));
+        SQL_TO(&out->inbox_done), SQL_TO(&out->inbox_claimed));
 
     if (found < 0)
         return found;
@@ -64,7 +63,7 @@ static int read_inbox(struct db *db, struct postbag_database *out)
     out->inbox_max_rows = fill.max_rows;
     out->inbox_max_bytes = fill.max_bytes;
     out->inbox_forgotten = fill.forgotten;
-    return err == POSTBAG_OK ? postbag__harmless_dead_read(db, out) : err;
+    return err == POSTBAG_OK ? postbag__dead_commands_read(db, out) : err;
 }
 
 int postbag__kept_replies_read(

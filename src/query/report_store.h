@@ -47,8 +47,8 @@ POSTBAG_CHECK int postbag__consumers_read(struct db *db,
 POSTBAG_CHECK int postbag__held_states_read(
     struct db *db, const char *dest, struct postbag_status *status);
 
-/* Fills inbox_dead_requests and inbox_answered.  out->inbox_dead must be set. */
-POSTBAG_CHECK int postbag__harmless_dead_read(
+/* Fills inbox_dead and the counts of its parts, in one pass over those rows. */
+POSTBAG_CHECK int postbag__dead_commands_read(
     struct db *db, struct postbag_database *out);
 
 #endif
