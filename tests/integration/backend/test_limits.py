@@ -325,7 +325,10 @@ class Long(workers.Case):
 
     def assert_arrives(self, version, payload, headers):
         name = f"g{version}"
-        relay = self.relay(name, self.mosquitto.uri(), [], "max_payload = 16M",
+        # Encoding takes seconds of CPU time, and other tests would starve a
+        # relay at its default priority.
+        relay = self.relay(name, self.mosquitto.uri(), [],
+                           "max_payload = 16M\nniceness = 1",
                            f"mqtt_version = {version}")
         relay.wait_err("subscribed")
         with contextlib.closing(sqlite3.connect(f"{name}.db", 30)) as db, db:
