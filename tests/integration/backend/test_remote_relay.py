@@ -57,6 +57,21 @@ class Sqlite(test_settings.Case):
         self.assertIn("2 answered", self.verb("requeue", "*", "--yes"))
         self.assertEqual(self.sql("SELECT topic FROM postbag_message"), [])
 
+    def test_resend_by_name_waits_for_a_gateway_that_the_backup_lacks(self):
+        worker = self.run_worker()
+        self.remote_relay("a", ["1", "2"])
+        self.wait_confirmed(2)
+        worker.end()
+        self.verb("forget", "a")
+        self.sql("DELETE FROM postbag_message")
+        self.verb("resend", "a", "--timeout=0.01", code=6)
+        self.run_worker()
+        self.call("put", "a.db", "gw/a/data", "-m", "3", program=[rig.COMMAND])
+        self.wait_rows("postbag_request WHERE state = 'answered'", 1)
+        self.wait_confirmed(4)  # The reply is the fourth message.
+        self.assertCountEqual(self.sql("SELECT payload FROM postbag_message"),
+                              [(b"1",), (b"2",), (b"3",)])
+
     def test_dead_messages_and_commands_are_found_and_ended(self):
         Path("acl").write_text("topic readwrite gw/#\n")
         self.mosquitto = self.broker(lines=("acl_file acl",))
