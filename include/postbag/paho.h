@@ -201,7 +201,8 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
  * A replacement for writev(2) that protects against a bug in Paho.  When a write
  * over `tcp://` fails, Paho frees memory twice.  In a Paho built with
  * PAHO_HIGH_PERFORMANCE, this double free aborts the process.  postbag_open() warns
- * of that risk.
+ * of that risk.  An ordinary build ignores the second free, unless the address is in
+ * use again.  It can then corrupt a message of another connection, or crash.
  *
  * This function hides the failed write from Paho.  If a write to a Postbag
  * connection fails, the function shuts the socket down and reports success.  In all

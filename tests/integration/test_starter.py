@@ -11,6 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+import faultproxy
 import pages
 import rig
 from reader import Reader
@@ -22,6 +23,8 @@ SERVICE = pages.read("boards/starter/firmware.service.in")
 BACKEND = [sys.executable, "-m", "postbag_backend"]
 PYTHONPATH = {"PYTHONPATH": f"{pages.ROOT}/port/backend:"
                             f"{pages.ROOT}/port/python"}
+PAHO_TRACE = {"MQTT_C_CLIENT_TRACE": "ON",
+              "MQTT_C_CLIENT_TRACE_LEVEL": "ERROR"}
 REJECTED = 3
 
 
@@ -155,6 +158,29 @@ class Installed(Running):
 
     def test_unit_tests_pass(self):
         self.reader.run(f"{TEST} --no-tests=error")
+
+    def test_resets_without_tls_cause_no_double_free_in_paho(self):
+        proxy = faultproxy.Proxy(
+            self.broker().port,
+            faultproxy.Faults(end="rst", end_after=(4000, 12000)), rig.SEED,
+            framed=False)
+        self.addCleanup(proxy.close)
+        ini = Path(self.folder, "gateway.ini")
+        ini.write_text("\n".join((
+            "[postbag]", f"db = {self.db_path}", "single_connection = yes",
+            "reconnect_base_ms = 10", "reconnect_cap_ms = 10", "window = 256",
+            "run_dir = none", "[mqtt]", f"uri = {proxy.uri('tcp')}",
+            "client_id = gw1", "[consumer commands]", "filter = cmd/#",
+            "identity = id")), "utf-8")
+        firmware = self.keep(rig.Process(
+            self.folder, "firmware", [*self.program, ini], PAHO_TRACE))
+        firmware.wait_err("subscribed")
+        self.database().put_many(0, 3000, 200)
+        rig.wait_long(lambda: proxy.count["rst"] >= 20, "the resets",
+                      lambda: proxy.count["rst"])
+        self.assertEqual(firmware.end(), 0)
+        self.assertIn("Trace Output", firmware.out())
+        self.assertEqual(firmware.out().count("Failed to remove heap item"), 0)
 
     def test_systemd_accepts_the_installed_service(self):
         if not shutil.which("systemd-analyze"):

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Starts the firmware, runs its main loop and stops it. */
 #include <postbag/app.h>
+#include <postbag/paho.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/uio.h>
 
 #include "commands.h"
 #include "db.h"
@@ -12,6 +14,14 @@
 #include "uptime.h"
 
 enum { DAY_S = 86400, DRAIN_MS = 3000 };
+
+/* Without TLS, Paho frees memory twice when a write fails.  This replacement for
+ * libc's writev prevents that; see paho.h. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+ssize_t writev(int fd, const struct iovec *parts, int count)
+{
+    return postbag_paho_writev(fd, parts, count);
+}
 
 /* Postbag calls this before it starts its threads. */
 static int setup(void *ctx, struct postbag_app *app)

@@ -26,7 +26,8 @@ foreach(name paho paho_answers paho_calls paho_check paho_config paho_cork
     paho_contract paho_cuts paho_frames paho_long paho_mosquitto paho_sessions)
   postbag_add_test(test_${name} test_${name}.c postbag_test_rig)
   set_tests_properties(test_${name} PROPERTIES TIMEOUT 300)
-  if(NOT POSTBAG_SANITIZE) # a sanitizer has a writev of its own
+  # A sanitizer has a writev of its own, but one case of paho_cuts needs ours.
+  if(NOT POSTBAG_SANITIZE OR name STREQUAL paho_cuts)
     target_sources(test_${name} PRIVATE guarded_writev.c)
   endif()
 endforeach()
