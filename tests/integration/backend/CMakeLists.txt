@@ -20,6 +20,8 @@ endforeach()
 postbag_add_process_test(backend_limits ${test}_limits.py Decoding Sqlite Short)
 postbag_add_process_test(backend_limits_long ${test}_limits.py Postgresql Long)
 postbag_label(prove backend_limits_long)
+# Its message of 100 MB misses the deadline if other tests take the CPU.
+set_tests_properties(backend_limits_long PROPERTIES RUN_SERIAL TRUE)
 postbag_add_process_test(backend_page ${test}_page.py Sqlite Postgresql)
 postbag_add_process_test(backend_page_large ${test}_page.py
   LargeSqlite LargePostgresql)

@@ -325,10 +325,7 @@ class Long(workers.Case):
 
     def assert_arrives(self, version, payload, headers):
         name = f"g{version}"
-        # Encoding takes seconds of CPU time, and other tests would starve a
-        # relay at its default priority.
-        relay = self.relay(name, self.mosquitto.uri(), [],
-                           "max_payload = 16M\nniceness = 1",
+        relay = self.relay(name, self.mosquitto.uri(), [], "max_payload = 16M",
                            f"mqtt_version = {version}")
         relay.wait_err("subscribed")
         with contextlib.closing(sqlite3.connect(f"{name}.db", 30)) as db, db:
