@@ -93,6 +93,16 @@ static int is_needed(struct retry *r, int lane, const struct row *row,
                (held->is_parked && !r->probe.rounds[lane].is_sweep));
 }
 
+/* The relay forgets when it first saw a row once that row is delivered.  So a row
+ * with a TTL but no usable timestamp may have any age. */
+static int may_have_expired(
+    const struct retry *r, const struct row *row, int64_t now_us)
+{
+    struct moment now = postbag__moment_at(r->ctx->port, r->ctx->boot, now_us);
+
+    return postbag__row_over_in_ms(row, &now, INT64_MAX) == 0;
+}
+
 int postbag__known_good_send(struct retry *r, const struct turn *t,
     const struct row *row, const struct held_info *held)
 {
@@ -102,8 +112,7 @@ int postbag__known_good_send(struct retry *r, const struct turn *t,
     /* Damage must not keep `row` itself from being sent. */
     if (found < 0 && found != POSTBAG_ECORRUPT)
         return found;
-    if (found != 1 ||
-        postbag__expiry_left_ms(r->expiry, &g->row, t->now_us) == 0 ||
+    if (found != 1 || may_have_expired(r, &g->row, t->now_us) ||
         postbag__transmit_row(r->transmit, t, &g->row, 0, 0) != POSTBAG_OK)
         return ATTEMPT_PROCEED;
     g->for_seq = row->seq;

@@ -285,6 +285,20 @@ PLAIN_CASE(test_each_cell_with_a_write_that_fails_at_each_step)
     cross(run_failing_writes, SIZED(HANGS_UP, REFUSES), 1 | 4);
 }
 
+CASE(test_expired_message_from_plain_sql_is_not_repeated_to_test_its_topic)
+{
+    broker.poison = 2;
+    relay_open(&b->r);
+    sql_run(b->w.t.app, "INSERT INTO outbox(topic, key, payload, ttl_ms)"
+                        " VALUES ('gw/t', 'k', 'open', 5000)");
+    run_seconds(b, 60);
+    assert_int_equal(broker.accepted, 1);
+    put(b, 2, "'gw/t', 'k', 0");
+    run_seconds(b, 600);
+    assert_true(broker.refusals > 0);
+    assert_int_equal(broker.repeats, 0);
+}
+
 int main(void)
 {
     return run_cases();
