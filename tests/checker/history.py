@@ -170,6 +170,7 @@ class Trail:
     rewinds: list = field(default_factory=list)
     started_at: float = 0  # when the relay last started or reloaded
     connected_at: float = 0  # when the relay last sent a CONNECT
+    resumed_at: float = 0  # when an operator last ended a pause
     answered_at: float = 0  # when the back end last answered a receipt request
     kills: int = 0
 

@@ -760,7 +760,7 @@ def overdue(view, verdict, before):
     send or their receipt, earlier than the time `before`.
 
     The wait for a receipt counts only from when the relay can ask for it,
-    which needs both the message's PUBACK and a connection."""
+    which needs the message's PUBACK, a connection, and no pause."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")
@@ -769,8 +769,8 @@ def overdue(view, verdict, before):
                    and not (m.ttl_ms or m.coalesce or view.has_arrived(m)))
         acked = [send.at for send in view.trail.sent(m)
                  if send.acked and not send.replay]
-        since = (max(*acked, view.trail.connected_at) + options.RECEIPT_S
-                 if acked else m.put_by)
+        since = (max(*acked, view.trail.connected_at, view.trail.resumed_at)
+                 + options.RECEIPT_S if acked else m.put_by)
         if (since < before and (m.lane or not bulk_waits)
                 and (m.seq in view.state.pending
                      or is_lost and view.state.is_unfinished(m))):

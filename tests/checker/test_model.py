@@ -366,6 +366,14 @@ class Controls(unittest.TestCase):
         self.trail.connected_at = send.at + 2
         self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
 
+    def test_pause_extends_the_deadline_for_a_receipt(self):
+        self.now = 100
+        send = self.send(self.put(), "lost")
+        self.state.confirmed = dict.fromkeys(LANES, 0)
+        self.trail.resumed_at = send.at + 2
+        self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
+        self.assertTrue(model.overdue(self.view(), "OK", send.at + 4))
+
     def test_expiry_warning_must_appear_only_if_a_lost_message_expired(self):
         report = {"findings": [
             {"state": "WARNING", "check": "receipts_expired", "text": ""}]}

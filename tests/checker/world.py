@@ -322,6 +322,7 @@ class World:
 
     def resume(self, relay):
         relay.device.cli("resume", "--dest", relay.dest)
+        relay.trail.resumed_at = time.time()
 
     def _some_held(self, relay, seed):
         held = sorted(relay.state().held)
