@@ -562,6 +562,17 @@ def stale_value(view):
                 newest = max(newest, m.seq)
 
 
+def may_test_topic(view, message, send):
+    """After a refusal, the relay may test the topic by repeating an earlier
+    message of the same key, unless that message has expired."""
+    if message.ttl_ms and send.at > message.put_at + message.ttl_ms / 1000:
+        return False
+    return any(refusal.fate == "refused" and refusal.at < send.at
+               for later in view.followers(message)
+               if later.topic == message.topic
+               for refusal in view.trail.sent(later))
+
+
 @rule(3, "repeated without a cause, although it needs no receipt")
 def repeated(view):
     twins = collections.Counter(message.payload for message in view.known)
@@ -573,6 +584,7 @@ def repeated(view):
         firsts = max(1, view.trail.commands.count(message.payload))
         if (len(taken) > firsts + message.replays
                 + sum(send.doubted for send in taken)
+                + sum(may_test_topic(view, message, send) for send in taken[1:])
                 and not message.rewound and not view.may_need_receipt(message)
                 # If the send lacks this message's id, it may belong to another
                 # row with the same payload. So count it as a repeat only if

@@ -319,6 +319,19 @@ class Controls(unittest.TestCase):
         first.doubted = True
         self.expect()
 
+    def test_live_message_may_be_repeated_after_a_refusal_in_its_key(self):
+        good = self.put("act/relay", key="k")
+        refused = self.put("act/relay", b"y", key="k")
+        self.send(good)
+        self.send(refused, "refused")
+        self.send(good)
+        self.send(refused)
+        self.expect()
+        good.ttl_ms = 2000
+        self.expect("repeated")
+        good.ttl_ms, refused.key = 0, "other"
+        self.expect("repeated")
+
     def test_reply_may_be_repeated_only_if_its_command_was_repeated(self):
         reply = self.put("act/reply", b"c1")
         self.send(reply)
