@@ -8,8 +8,8 @@
  *   first_seen.c  the age of rows that have no usable timestamp (no I/O)
  *   discards.c    an operator's requests to discard a topic
  *
- * One function decides whether a row has expired: postbag__expiry_left_ms in
- * expiry.c.  It is called:
+ * One function decides whether a waiting row has expired: postbag__expiry_left_ms
+ * in expiry.c.  (retry/known_good.c judges delivered rows.)  It is called:
  * - before each send (attempt.c, batch/, receipts/, retry/);
  * - in postbag__expiry_step, for held rows and for the first rows of each lane.  A
  *   cursor cannot skip a row, so a later row expires only when its turn comes;
