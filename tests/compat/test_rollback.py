@@ -217,6 +217,7 @@ class Resend(Case):
 
 class SmallDisk(Case):
     frees_spare_file = True
+    grown_bytes = DISK_BYTES // 3
 
     def setUp(self):
         if not CAN_MOUNT:
@@ -243,8 +244,8 @@ class SmallDisk(Case):
         # At its start, the relay shrinks the spare file, and then grows the
         # database file into the freed space. Wait for the second step. If the
         # relay were killed before it, plain SQL could take that space and
-        # stall any relay, as docs/caveats.md says.
-        rig.wait_for(lambda: os.path.getsize(self.db_path) > DISK_BYTES // 3,
+        # stall any relay, as docs/operations.md says.
+        rig.wait_for(lambda: os.path.getsize(self.db_path) > self.grown_bytes,
                      "the database file grows")
         return relay
 
@@ -299,6 +300,9 @@ class SmallPages(SmallDisk):
 class SmallDisk030(SmallDisk):
     version = "0.3.0"
     frees_spare_file = False
+    # The file grows page by page to about half of the disk. After a kill
+    # midway, this release needs the manual step of docs/older-releases.md.
+    grown_bytes = DISK_BYTES * 15 // 32
 
 
 class SmallDisk020(SmallDisk030):
