@@ -584,7 +584,8 @@ def repeated(view):
         firsts = max(1, view.trail.commands.count(message.payload))
         if (len(taken) > firsts + message.replays
                 + sum(send.doubted for send in taken)
-                + sum(may_test_topic(view, message, send) for send in taken[1:])
+                + sum(may_test_topic(view, message, send)
+                      for send in taken[1:])
                 and not message.rewound and not view.may_need_receipt(message)
                 # If the send lacks this message's id, it may belong to another
                 # row with the same payload. So count it as a repeat only if
