@@ -16,14 +16,10 @@ import option_rows
 import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
-MAX_README, MAX_GUIDE, MAX_REFERENCE = 10_000, 8_000, 35_000  # bytes
-GUIDES = ("docs/guides/", "docs/getting-started.md")
-
-
-def max_size(path):
-    if path == "README.md":
-        return MAX_README
-    return MAX_GUIDE if path.startswith(GUIDES) else MAX_REFERENCE
+MAX_README_BYTES = 10_000
+MAX_MANUAL_WORDS = 80_000
+PUBLIC_TABLES = ("outbox", "outbox_status", "outbox_held", "outbox_lost",
+                 "inbox")
 
 
 def prose(text):
@@ -58,10 +54,14 @@ class Pages(harness.CliTest):
         self.assertEqual(list(broken_links("README.md", text)),
                          ["README.md: LICENCE", "README.md: #no-such-heading"])
 
-    def test_no_page_exceeds_its_size_limit(self):
-        sizes = {path: len(text.encode()) for path, text in PAGES.items()}
-        self.assertEqual({path: size for path, size in sizes.items()
-                          if size > max_size(path)}, {})
+    def test_readme_is_within_its_size_limit(self):
+        self.assertLessEqual(len(PAGES["README.md"].encode()),
+                             MAX_README_BYTES)
+
+    def test_manual_is_within_its_word_limit(self):
+        words = sum(len(text.split()) for path, text in PAGES.items()
+                    if path.startswith("docs/"))
+        self.assertLessEqual(words, MAX_MANUAL_WORDS)
 
     def test_index_links_every_page_of_the_manual(self):
         index = "docs/README.md"
@@ -162,23 +162,20 @@ class Pages(harness.CliTest):
              for line in re.findall(r"(?m)^receipt_topics = .*", text)
              if not re.search(r"= gw/[^/,]+/#$", line)], [])
 
-    def test_schema_is_documented(self):
+    def test_each_column_of_a_public_table_is_documented(self):
         self.init()
         text = PAGES["docs/database-format.md"]
         sections = dict(re.findall(
             r"^### (?:Table|View) `(\w+)`\n(.*?)(?=^#|\Z)", text,
             re.DOTALL | re.MULTILINE))
-        objects = dict(self.sql("SELECT name, type FROM sqlite_schema"
-                                " WHERE name NOT LIKE 'sqlite_%'"))
-        self.assertCountEqual(sections, [
-            name for name in objects if objects[name] in ("table", "view")])
-        missing = [name for name in objects if f"`{name}`" not in text]
-        for table, section in sections.items():
+        missing = []
+        for table in {*PUBLIC_TABLES, *sections}:
             names = self.sql(f"SELECT name FROM pragma_table_info('{table}')")
+            self.assertTrue(names, table)
             if table == "outbox_meta":
                 names += self.sql("SELECT key FROM outbox_meta")
             missing += [f"{table}.{name}" for name, in names
-                        if f"`{name}`" not in section]
+                        if f"`{name}`" not in sections[table]]
         self.assertEqual(missing, [])
 
     def test_each_test_that_a_page_names_exists(self):

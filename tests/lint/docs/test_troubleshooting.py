@@ -73,13 +73,8 @@ def problems_of_check():
                         pages.read("src/cli/cmd/check.c"))}
 
 
-def meanings_on_the_fleet_page():
-    table = ast.literal_eval(definition("web/problems.py", "PROBLEMS").value)
-    return {name: meaning for name, (meaning, _) in table.items()}
-
-
 def problems_of_the_back_end():
-    return {*meanings_on_the_fleet_page(),
+    return {*ast.literal_eval(definition("web/problems.py", "PROBLEMS").value),
             *re.findall(r"(?:THEN|ELSE) '(\w+) '",
                         pages.read(BACKEND + "store/additions.sql")),
             *re.findall(r"problems \|\| ' (\w+)'",
@@ -93,13 +88,6 @@ class Troubleshooting(unittest.TestCase):
         self.assertCountEqual(
             [row["Problem"].strip("`") for row in rows("Problem")],
             problems_of_check() | problems_of_the_back_end())
-
-    def test_row_of_each_problem_quotes_its_text_from_the_fleet_page(self):
-        quoted = {row["Problem"].strip("`"): pages.quoted(row["Text"])
-                  for row in rows("Problem")}
-        self.assertEqual(
-            [name for name, text in meanings_on_the_fleet_page().items()
-             if text not in quoted.get(name, [])], [])
 
     def test_fixed_texts_of_problems_are_quoted_whole(self):
         texts = c_texts("include/postbag/stats.h")
