@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Commands that are pulled: by a firmware that is killed again and again, and
-by plain SQL, with the statements of docs/commands.md as they stand there."""
+by plain SQL, with the statements of the example commands.sql."""
 import collections
 import json
 import multiprocessing
@@ -29,8 +29,8 @@ class Firmware(test_commands_kill.Commands):
         self.kill_and_compare()
 
 
-NEXT, REPLY, DONE, PUT_OFF, DEAD, _ = pages.only_block(
-    "docs/commands.md", "### Commands by plain SQL", "sql").split(";\n")
+NEXT, REPLY, DONE, PUT_OFF, DEAD, _ = pages.read(
+    "boards/host/examples/commands.sql").split(";\n")
 
 
 def boot():
