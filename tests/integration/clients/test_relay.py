@@ -3,6 +3,7 @@
 Python or Node, selects the client."""
 import json
 import os
+import re
 import sqlite3
 import time
 
@@ -109,7 +110,12 @@ class WithRelay:
             "npm_config_legacy_peer_deps": "true",
             "npm_config_cache": f"{folder}/cache", "NODE_PATH": str(MODULES)})
         self.addCleanup(reader.close)
-        reader.follow(pages.read(self.GUIDE))
+        # The Node guide links to the steps that it shares with Python's.
+        shared = pages.read("docs/guides/python.md")
+        reader.follow(re.sub(
+            r"\(python\.md#([\w-]+)\)", lambda link: "\n" + pages.section(
+                shared, "## " + link[1].replace("-", " ").capitalize()),
+            pages.read(self.GUIDE)))
 
     def test_program_in_the_guide_applies_each_command_once_if_killed(self):
         program, = pages.blocks(pages.read(self.GUIDE), self.SUFFIX[1:])
