@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Turns the help texts of postbag-backend into Markdown."""
 import argparse
+import collections
 import contextlib
 import re
 from collections.abc import Callable
@@ -32,6 +33,8 @@ def spelling(action: argparse.Action) -> str:
     if action.option_strings:
         names = ", ".join(action.option_strings)
         return names if action.nargs == 0 else f"{names} {value}"
+    if value.startswith("["):
+        return value.upper()
     if action.nargs in ("+", "*"):
         value += "..."
     return value if action.required and action.nargs != "*" else f"[{value}]"
@@ -42,14 +45,39 @@ def item(action: argparse.Action) -> str:
     return f"- `{spelling(action)}`{meaning}\n"
 
 
-def section(name: str, verb: argparse.ArgumentParser) -> str:
+def flags(verb: argparse.ArgumentParser) -> dict[str, str]:
+    """Maps the long name of each flag of a verb to its list item."""
+    return {each.option_strings[-1]: item(each) for each in verb._actions
+            if each.option_strings
+            and each.option_strings[-1] not in ("--help", SHARED)}
+
+
+def common_flags(parsers: dict[str, argparse.ArgumentParser]) -> list[str]:
+    """Returns each flag's most frequent item, if several verbs have it."""
+    counts = collections.Counter(
+        flag for verb in parsers.values() for flag in flags(verb).items())
+    common: dict[str, str] = {}
+    for (name, text), count in counts.most_common():
+        if count > 1:
+            common.setdefault(name, text)
+    return list(common.values())
+
+
+def section(name: str, parsers: dict[str, argparse.ArgumentParser]) -> str:
+    verb, common = parsers[name], common_flags(parsers)
     operands = [each for each in verb._actions if not each.option_strings]
-    flags = [each for each in verb._actions if each.option_strings
-             and each.option_strings[-1] not in ("--help", SHARED)]
     usage = " ".join(["postbag-backend", name, *map(spelling, operands)])
-    items = [each for each in operands if each.help] + flags
+    items = [item(each) for each in operands if each.help]
+    items += [text for text in flags(verb).values() if text not in common]
+    if names := [f"`{flag}`" for flag, text in flags(verb).items()
+                 if text in common]:
+        items.append(f"- [Common flags](#common-flags): {', '.join(names)}")
+    notes = escaped(verb.epilog or "")
+    first = next(key for key in parsers if parsers[key].epilog == verb.epilog)
+    if notes and first != name:
+        notes = f"The notes on `{first}` apply."
     parts = (f"## `{usage}`", escaped(verb.description or ""),
-             "".join(map(item, items)).strip(), escaped(verb.epilog or ""))
+             "".join(items).strip(), notes)
     return "".join(f"{part}\n\n" for part in parts if part)
 
 
@@ -57,5 +85,7 @@ def reference(parse: Callable[[], object]) -> str:
     parsers = verbs(parse)
     shared, = {item(verb._option_string_actions[SHARED])
                for verb in parsers.values()}
-    return f"\nEvery command takes this flag:\n\n{shared}\n" + "".join(
-        section(name, verb) for name, verb in parsers.items())
+    return (f"\n## Common flags\n\nEvery command takes `{SHARED}`, and lists"
+            f" which of the others it takes.\n\n{shared}"
+            + "".join(common_flags(parsers)) + "\n"
+            + "".join(section(name, parsers) for name in parsers))
