@@ -104,6 +104,7 @@ class Fleet(harness.CliTest):
         self.shorten_delays_and_add_a_handler()
         self.follow_up_to("## The server")
         until(f"sqlite3 {DB} 'PRAGMA page_size'", "1024")
+        until(f"stat -c %a {DB}", "600")
         self.boot()
         self.follow_up_to("## Back up")
         self.put("a", "a")

@@ -42,6 +42,25 @@ class Short(Guide):
     def test_commands_of_the_monitoring_guide_work_without_prometheus(self):
         self.follow("monitoring", end="## With Prometheus")
 
+    def test_wrapper_of_the_fleet_guide_passes_the_login_on(self):
+        """Its `runuser` is a mock that prints the variables."""
+        wrapper, = (block for block in pages.blocks(
+            pages.read("docs/guides/fleet.md"), "text") if "runuser" in block)
+        values = {"POSTBAG_BACKEND_DB": "postgresql://a:$b@c/d?e=1&f=2",
+                  "PGPASSFILE": "/etc/my files/pgpass"}
+        os.chmod(self.write(
+            "runuser", f"#!/bin/sh\nprintenv {' '.join(values)}\n"), 0o700)
+        for line in ("{}={}", '{}="{}"', "{}='{}' ", " {} = {} ", "{}={}\r"):
+            self.write("main.env", "# PGPASSFILE=old\n\n" + "\n".join(
+                line.format(*item) for item in values.items()))
+            done = subprocess.run(
+                wrapper.replace("/etc/postbag-backend", self.folder),
+                shell=True, env={"PATH": f"{self.folder}:{os.defpath}"},
+                capture_output=True, check=False)
+            with self.subTest(line):
+                self.assertEqual(done.stdout.decode().split("\n"),
+                                 [*values.values(), ""])
+
     def file_bytes(self, size, page=4096):
         """Returns by how many bytes the database grows per message of `size`
         bytes. This creates one row with `postbag put`, and inserts many copies
