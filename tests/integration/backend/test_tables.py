@@ -409,13 +409,48 @@ class Rules(Tables):
     def test_sends_and_resends_of_unanswered_commands_are_limited(self):
         self.receive(health(), message(1, gateway="b"))
         self.command("b", gateway="b")
-        for number in range(20):
-            self.command(str(number), key=None)
-        counts = []
-        for _ in range(6):
-            counts.append(len(self.sent()))
-            self.later(100)
-        self.assertEqual(counts, [17, 16, 16, 16, 0, 0])
+        self.lamps(16)
+        self.assertEqual([len(sent) for sent in self.rounds(6, 100)],
+                         [17, 16, 16, 16, 0, 0])
+
+    def lamps(self, count):
+        """Queues commands that each have their own key."""
+        with self.db.transaction():
+            self.db.insert("postbag_command", "gateway, id, name", [
+                ("a", str(number), str(number)) for number in range(count)])
+
+    def rounds(self, count, seconds=6):
+        for _ in range(count):
+            yield self.sent() + self.sent()
+            self.later(seconds)
+
+    def test_commands_that_never_get_a_reply_block_only_their_keys(self):
+        # Without health reports, a silent gateway gets no resends.
+        for contact in message(1), health():
+            self.sql("DELETE FROM postbag_command")
+            self.receive(contact)
+            self.lamps(40)
+            self.command("behind", key="0")
+            self.command("valve")
+            self.assertEqual(set().union(*self.rounds(3)),
+                             {*map(str, range(40)), "valve"})
+
+    def test_gateway_that_answers_nothing_gets_a_bounded_number(self):
+        self.receive(health())
+        self.lamps(300)
+        sent = sum(self.rounds(32, 15), [])
+        self.assertCountEqual(sent, 4 * [*map(str, range(128))])
+        self.receive(health())
+        self.assertEqual([len(sent) for sent in self.rounds(2)], [32, 32])
+
+    def test_resends_do_not_delay_a_new_command(self):
+        self.receive(health())
+        self.lamps(16)
+        self.assertEqual(len(self.sent()), 16)
+        self.later(6)
+        self.assertEqual(len(self.sent()), 16)
+        self.command("valve")
+        self.assertEqual(self.sent(), ["valve"])
 
     def test_command_is_resent_unchanged_until_its_time_limit(self):
         self.receive(bare(event(1)))

@@ -16,7 +16,11 @@ from ..protocol.topics import Topics
 SOURCE = "postbag-backend"
 DEFAULT_MAX_BYTES = 65536  # the gateways' default max_payload
 FIRST_RESEND_MS = 5000
-IN_FLIGHT = 16  # per gateway
+# A gateway has this many slots for first sends, and as many for resends. A
+# send holds its slot until the reply, but at most for FIRST_RESEND_MS.
+IN_FLIGHT = 16
+# With their resends, these fit mosquitto's default queue of 1,000 messages.
+COMMANDS_WITHOUT_CONTACT = 128
 # A gateway can report that it is online before it has subscribed.
 SENDS_WITHOUT_CONTACT = 4
 MAX_LEVELS = 200  # mosquitto disconnects a client for a deeper topic
@@ -217,19 +221,34 @@ def _due(db: Database, queue: Queue) -> list[Row]:
 
 def _heads(db: Database, queue: Queue, waiting: str,
            *values: object) -> list[Row]:
-    """A sent command stays first, even if a lower number commits later."""
+    """A sent command stays first, even if a lower number commits later.
+
+    The counts are running totals, in which the rows that hold a slot come
+    before those that want one."""
     return db.run(f"""
         WITH queued AS (
           SELECT c.number, gateway, sends, structured, mqtt5, {IS_DUE} AS due,
+            last_sent_ms > {{now}} - {FIRST_RESEND_MS} AS recent,
+            first_sent_ms >= contact_ms AS since_contact,
             row_number() OVER (PARTITION BY gateway, {queue.key}
               ORDER BY sends = 0, c.number) AS place
           FROM {waiting}),
         heads AS (
-          SELECT *, row_number() OVER (PARTITION BY gateway
-            ORDER BY sends = 0, number) AS slot
-          FROM queued WHERE place = 1)
+          SELECT *,
+            count(*) FILTER (WHERE sends = 0 OR sends = 1 AND recent)
+              OVER earlier AS first_slot,
+            count(*) FILTER (WHERE due OR sends > 1 AND recent)
+              OVER earlier AS resend_slot,
+            count(*) FILTER (WHERE sends = 0 OR since_contact)
+              OVER earlier AS without_contact
+          FROM queued WHERE place = 1
+          WINDOW earlier AS (PARTITION BY gateway
+            ORDER BY sends = 0, due IS true, number ROWS UNBOUNDED PRECEDING))
         SELECT number, sends, structured OR {queue.needs_structured}
-        FROM heads WHERE due AND slot <= {IN_FLIGHT}
+        FROM heads WHERE due AND CASE
+          WHEN sends > 0 THEN resend_slot <= {IN_FLIGHT}
+          ELSE first_slot <= {IN_FLIGHT}
+            AND without_contact <= {COMMANDS_WITHOUT_CONTACT} END
         ORDER BY number LIMIT {STEP_COMMANDS}""", *values)
 
 
