@@ -28,12 +28,13 @@ demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
     mosquitto mosquitto-clients)
 test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
-    python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
+    python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make
+    python3-sqlalchemy python3-aiosqlite)
 full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0
-    python3-django python3-sqlalchemy python3-alembic python3-aiosqlite)
+    python3-django python3-alembic)
 fleet=(postgresql python3-psycopg python3-paho-mqtt)
 full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)

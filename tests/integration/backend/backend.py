@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """The back end's tests import this module first. It adds postbag_backend and
 the example fleet to sys.path. If this Python lacks paho-mqtt or psycopg, it
-restarts the test with Debian's Python."""
+restarts the test with Debian's Python. Without PostgreSQL, it skips all but
+the quick tests."""
 import contextlib
 import functools
 import importlib.util
@@ -15,14 +16,29 @@ PACKAGE = ROOT / "port/backend"
 sys.path += [str(PACKAGE), str(ROOT / "boards/host/examples/backend")]
 import services  # noqa: E402
 
-try:
-    services.find("initdb")
-    services.find("mosquitto")
-    if not all(map(importlib.util.find_spec, ("paho", "psycopg"))):
-        python = services.find_python()
-        os.execv(python, [python, *sys.argv])
-except services.Failure as error:
-    print(f"skipped: {error}")
+# Only the classes for PostgreSQL in these files need it.
+QUICK = ("test_remote.py", "test_tables.py", "test_wire.py")
+DEBIAN_PYTHON = "/usr/bin/python3"
+
+
+def missing(programs, modules):
+    """Says which of these is not installed, or returns None."""
+    try:
+        for program in programs:
+            services.find(program)
+    except services.Failure as error:
+        return str(error)
+    return next((f"{name} is not installed" for name in modules
+                 if not importlib.util.find_spec(name)), None)
+
+
+if (missing([], ["paho", "psycopg"]) and sys.executable != DEBIAN_PYTHON
+        and os.path.exists(DEBIAN_PYTHON)):
+    os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, *sys.argv])
+NO_POSTGRESQL = missing(["initdb"], ["psycopg"])
+if reason := missing(["mosquitto"], ["paho"]) or (
+        Path(sys.argv[0]).name not in QUICK and NO_POSTGRESQL):
+    print(f"skipped: {reason}")
     sys.exit(77)
 
 
@@ -30,6 +46,8 @@ except services.Failure as error:
 def postgresql():
     """Returns the PostgreSQL server that all tests of a module share. The
     tests crash only processes, never the machine, so it runs without fsync."""
+    if NO_POSTGRESQL:
+        raise unittest.SkipTest(NO_POSTGRESQL)
     return services.Postgresql(
         unittest.enterModuleContext(contextlib.ExitStack()), "--fsync=off")
 

@@ -177,6 +177,41 @@ class Rules:
                            json.dumps(RESENT).encode()))
         self.assertEqual(self.problems()["a"], ["lost_confirmed"])
 
+    def rows_of_b(self):
+        return [self.sql(f"SELECT * FROM postbag_{rows} ORDER BY 1")
+                for rows in ("gateway WHERE name = 'b'", *(
+                    f"{table} WHERE gateway = 'b'"
+                    for table in ("command", "request", "gap", "message")), *(
+                    f"{table} WHERE gateway IN (SELECT number FROM"
+                    " postbag_gateway WHERE name = 'b')"
+                    for table in ("id", "sequence", "floor")))]
+
+    def test_verbs_and_answers_of_one_gateway_leave_another_alone(self):
+        for name in "ab":
+            self.receive(question([5, 5], floor=4, gateway=name))
+            self.receive(message(9, gateway=name),
+                         question([9, 9], floor=8, gateway=name))
+            self.call("send", name, "dose", "--id", name)
+            self.due(commands.QUEUE)
+            self.call("cancel", name, name)
+            self.call("send", name, "dose")
+        self.receive(health("offline", "b"))
+        self.ask("resend", "*")
+        before = self.rows_of_b()
+        self.assertTrue(all(before))
+        for line, given in (("resend a", RESENT), ("inspect a", {}),
+                            ("requeue a", {"requeued": 1}),
+                            (f"discard a {UUID}", {"discarded": 1}),
+                            ("dismiss a", {"dismissed": 1})):
+            self.ask(*line.split())
+            self.answer(*self.due(), given)
+            self.assertEqual(self.rows_of_b(), before, line)
+        for line in ("cancel a --name=dose", "cancel a --all --delete",
+                     "forget a"):
+            self.call(*line.split())
+            self.assertEqual(self.rows_of_b(), before, line)
+        self.assertIn("lost_confirmed", self.problems()["b"])
+
     def test_list_says_who_has_answered_a_resend_and_how_far_back(self):
         self.receive(health("offline", "c"))
         self.assertIn("return of 1 gateway", self.ask("resend", "*"))

@@ -20,7 +20,6 @@ from unittest import mock
 
 import backend
 import pages
-import psycopg
 import rig
 from postbag_backend import RetryLater, in_order, report
 from postbag_backend.cli.verbs import open_database
@@ -191,8 +190,11 @@ class Rules(Tables):
     def test_retrylater_is_never_taken_for_an_outage_of_the_database(self):
         busy = sqlite3.OperationalError("database is locked")
         busy.sqlite_errorcode = sqlite3.SQLITE_BUSY
-        causes = (busy, psycopg.OperationalError("connection refused"),
-                  psycopg.errors.AdminShutdown(), psycopg.errors.DiskFull())
+        causes = [busy]
+        if not backend.NO_POSTGRESQL:
+            from psycopg import errors
+            causes += [errors.OperationalError("connection refused"),
+                       errors.AdminShutdown(), errors.DiskFull()]
 
         def handler(db, given):
             try:

@@ -8,6 +8,7 @@ foreach(name calls handlers install relay transactions frameworks recent disk
   postbag_add_process_test(clients_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
+postbag_label(quick clients_transactions)
 postbag_label(prove clients_frameworks clients_recent)
 postbag_add_process_test(lint_node ${CMAKE_CURRENT_SOURCE_DIR}/lint_node.py)
 
