@@ -12,6 +12,10 @@ from pathlib import Path
 
 HOME = Path("README.md")
 INDEX = Path("docs/README.md")
+# Users' words occur all over the history and the pages for contributors.
+UNSEARCHED = ("CHANGELOG.html", "docs/architecture.html", "docs/testing.html",
+              "docs/backend/tour.html", "port/paho/index.html",
+              "tests/bench/index.html")
 FOLDERS = ("boards", "docs", "include", "port", "src", "tests")
 PICTURES = (".png", ".svg")
 FENCE = re.compile(r"(?ms)(^ *```.*?^ *```$)")
@@ -113,6 +117,10 @@ class Manual:
             {heading: [{title: str(staged(path))}
                        for path, title in entries.items()]}
             for heading, entries in self.sections().items())]
+
+    def unsearched(self) -> set[str]:
+        """Returns the addresses of the pages that the search leaves out."""
+        return {*UNSEARCHED, *(f"{path}.html" for path in self.listings)}
 
     def problems(self) -> list[str]:
         listed = {HOME, INDEX}.union(*self.sections().values())

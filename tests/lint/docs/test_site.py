@@ -97,6 +97,15 @@ class Site(unittest.TestCase):
         self.assertIn("docs/cli.html#postbag-init-db",
                       self.search("--page-size"))
 
+    def test_search_finds_the_recipes_for_a_backlog(self):
+        self.assertIn("#clear-the-queue", self.search("clear queue")[0])
+        self.assertIn("#send-the-newest", self.search("newest first")[0])
+
+    def test_search_leaves_out_history_and_internals(self):
+        for query in "when you upgrade", "where to add":
+            self.assertNotRegex(" ".join(self.search(query)),
+                                "CHANGELOG|architecture|tour")
+
     def test_search_takes_both_spellings_of_licence(self):
         self.assertCountEqual(self.search("licence"), self.search("license"))
 
