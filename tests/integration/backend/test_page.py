@@ -20,6 +20,7 @@ import scene
 from postbag_backend import report
 from postbag_backend.cli import arguments
 from postbag_backend.cli.verbs import open_database
+from postbag_backend.settings import sync
 from postbag_backend.store import schema
 from postbag_backend.web import metrics, problems, server
 from samples import health, message, reply
@@ -133,13 +134,28 @@ class Contents:
         text = self.text("/gateway?name=pump-0412")
         self.assertRegex(text, r"Last message \d+ s ago Release 0.7.0")
         self.assertRegex(text, "data/flow .*5f6012 .*5f6011 .*5f6010")
-        self.assertIn("interval_s 30 gateway 300 not confirmed", text)
+        self.assertIn("interval_s differs gateway not confirmed", text)
         with self.assertNoLogs(level="WARNING"):
             text = self.text("/gateway?name=pump-0077")
         for part in ("Last message never", "has not reported its settings",
                      "Most refused topic: gw/pump-0077/debug",
                      "postbag-backend inspect pump-0077"):
             self.assertIn(part, text)
+
+    def test_pages_and_metrics_show_no_value_of_a_setting(self):
+        scene.receive(self.db, health(), *(
+            message(seq, report, subtopic="postbag/settings")
+            for seq, report in enumerate((b'{"secret', b'"secret\xff"'), 1)))
+        scene.settings(self.db, "a", {"new": "secret1", "same": ["secret2"]},
+                       {"new": "secret3", "same": ["secret2"], "x": "secret4"})
+        self.sql("INSERT INTO postbag_setting(gateway, name, value)"
+                 " VALUES ('*', 'bad', 'secret5')")
+        sync.step(self.db)
+        for path in "/", "/gateway?name=a", "/metrics":
+            self.assertNotIn("secret", self.get(path))
+        for row in ("bad differs fleet", "new differs gateway",
+                    "same matches gateway", "x not set"):
+            self.assertIn(row, self.text("/gateway?name=a"))
 
     def test_gateway_page_has_the_last_message_s_time_with_a_handler(self):
         scene.store(self.db, message(1), handler=lambda *_: None)

@@ -109,15 +109,22 @@ def _settings(db: Database, name: str) -> Html:
     with db.transaction(write=False):
         has_reported = queries.has_reported_settings(db, name)
     records = settings.read(db, name) if has_reported else []
-    records.sort(key=lambda each: not each["problem"])
+    records.sort(key=lambda each: each["problem"] is None)
     return section(
         "Settings", f"{queries.ROWS} of {len(records):,}"
         if len(records) > queries.ROWS else None,
-        ("Setting", "Wanted", "Set for", "Held", "Problem:wide"),
-        [[foreign(each.get(key)) for key in settings.ONE]
-         for each in map(settings.as_text, records[:queries.ROWS])],
+        ("Setting", "State:state", "Set for", "Problem:wide"),
+        [_setting(each) for each in records[:queries.ROWS]],
         "It has no settings." if has_reported else
         "It has not reported its settings, and gets none until it does.")
+
+
+def _setting(row: Record) -> tuple[object, ...]:
+    """Omits the values, which may be passwords. The page has no login."""
+    state = (badge("differs", "warning") if row["problem"] is not None
+             else badge("matches", "ok") if row["origin"]
+             else badge("not set"))
+    return foreign(row["name"]), state, row["origin"], foreign(row["problem"])
 
 
 def _command(row: Record, now_ms: int) -> tuple[object, ...]:
