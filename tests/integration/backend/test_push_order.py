@@ -335,6 +335,17 @@ class Fleet(Case):
                 self.run_for(40)
                 self.assertCountEqual(self.accepted, range(600))
 
+    def test_outage_names_no_gateway_even_while_it_ends(self):
+        for failure, case in self.cases(REFUSED, BROKEN, BUSY, TIMEOUT):
+            with case:
+                self.store(range(6), among(3))
+                self.refuse(range(GOOD), failure)
+                self.run_for(100)
+                self.refuse([])
+                while len(self.accepted) < 6:
+                    self.assertIsNone(self.sender.refusals())
+                    self.run_for(0.001)
+
     def test_arrays_are_full_again_after_an_outage(self):
         for failure, case in self.cases(REFUSED, BUSY, batches=[500]):
             with case:

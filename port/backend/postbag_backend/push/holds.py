@@ -58,7 +58,9 @@ class Hold:
     # Holds that began between the same two accepted requests may stem from
     # one outage. It is None once an outage cannot explain the failures.
     streak: int | None
+    accepted: int  # Channel.accepted at the first of its failures
     failures: int = 1  # in a row
+    fails_alone: bool = False  # others were accepted between those failures
     due: float = 0
     is_slow: bool = False  # its last failure
     probes: int = 0  # to make before the head is posted again
@@ -90,15 +92,17 @@ class Holds:
                    if each.message.gateway == gateway)
         hold = self.gateways[gateway] = Hold(
             gateway, Head(first.number, failure.reason, accepted),
-            first.number, last, Size(self._batch, len(entries)), accepted)
+            first.number, last, Size(self._batch, len(entries)),
+            streak=accepted, accepted=accepted)
         if failure.is_timeout and len(entries) > 1:
             hold.size.note_refused(len(entries))
         self._wait(hold, 0 if self._is_soon(failure) else backoff_s(1))
 
     def describe(self) -> str | None:
-        """Names the gateways that keep failing, the worst first."""
-        failing = [each for each in self.gateways.values()
-                   if each.failures >= REPEATS or each.is_slow]
+        """Names the gateways that keep failing while others are accepted, the
+        worst first."""
+        failing = [each for each in self.gateways.values() if each.fails_alone
+                   and (each.failures >= REPEATS or each.is_slow)]
         names = ", ".join(
             f"gateway {each.gateway[:100]!r} ({each.head.reason})" for each
             in heapq.nlargest(NAMED, failing, lambda each: each.failures))
@@ -165,6 +169,9 @@ class Holds:
                 failure: Failure) -> Failure | None:
         """Follows up a failure. Returns the turn's last one, or None if the
         gateway has made progress."""
+        if not hold.failures:
+            hold.accepted = self._channel.accepted
+        hold.fails_alone = self._channel.accepted > hold.accepted
         hold.failures += 1
         first, count = entries[0], len(entries)
         if count > 1:
