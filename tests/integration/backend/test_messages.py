@@ -114,6 +114,12 @@ class Verb:
         self.assertIn("the source 's'; try --source", self.log)
         self.assertEqual(self.states("id5", "--source=s"), [("stored", None)])
 
+    def test_uuid_is_found_in_any_spelling(self):
+        usual, own = "0190a1b2-0000-7000-8000-00000000000a", "AB" * 16
+        scene.store(self.db, message(1, id=usual), message(2, id=own))
+        for id_ in usual.upper(), usual.upper().replace("-", ""), own:
+            self.assertEqual(self.states(id_), [("stored", None)])
+
     def test_a_gateway_s_text_cannot_control_the_terminal(self):
         odd = "\x1b[2J\r\x9b\u202e"
         scene.store(self.db, message(1, odd.encode(), subtopic=odd),
@@ -152,7 +158,16 @@ class Sqlite(test_page.OnSqlite, Verb, test_page.Case):
 
 
 class Postgresql(test_page.OnPostgresql, Verb, test_page.Case):
-    pass
+    def test_init_prints_the_sql_that_indexes_a_partitioned_table(self):
+        self.sql("ALTER TABLE postbag_message RENAME TO old;"
+                 "CREATE TABLE postbag_message(LIKE old)"
+                 " PARTITION BY RANGE (received_ms);"
+                 "CREATE TABLE rest PARTITION OF postbag_message DEFAULT")
+        self.call(verb="init")
+        self.assertNotIn("tries again", self.log)
+        self.sql(self.log.split("`")[1])
+        self.call(verb="init")
+        self.assertEqual(self.log, "")
 
 
 class Upgrade(workers.Case):

@@ -6,6 +6,7 @@ import logging
 import shutil
 import sys
 import time
+import uuid
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
@@ -45,6 +46,8 @@ def _trace(db: Database, args: Namespace) -> int:
     source = f"/gateways/{gateway}" if args.source is None else args.source
     with db.transaction(write=False):
         places = messages.trace(db, gateway, source, args.id)
+        if not places and (usual := _usual_spelling(args.id)) != args.id:
+            places = messages.trace(db, gateway, source, usual)
         now_ms = db.now_ms()
         if not places:
             log.error("no message with this id and the source %s is known; %s",
@@ -61,6 +64,14 @@ def _trace(db: Database, args: Namespace) -> int:
             messages.PLACE, places, now_ms, shutil.get_terminal_size().columns
             if sys.stdout.isatty() else None))
     return 0 if places else NOT_FOUND
+
+
+def _usual_spelling(id_: str) -> str:
+    """Spells a UUID as a gateway does. Any other id stays as it is."""
+    try:
+        return str(uuid.UUID(id_))
+    except ValueError:
+        return id_
 
 
 def _list(db: Database, args: Namespace) -> int:

@@ -27,6 +27,8 @@ SELECT n FROM block"""
 IS_VALID = f"""SELECT indisvalid FROM pg_index
     WHERE indexrelid = to_regclass('{NAME}')
     AND indrelid = to_regclass('postbag_message')"""
+IS_PARTITIONED = """SELECT 1 FROM pg_partitioned_table
+    WHERE partrelid = to_regclass('postbag_message')"""
 LOCK = zlib.crc32(NAME.encode())
 POLL_S = 1
 log = logging.getLogger(__name__)
@@ -93,6 +95,13 @@ def _build(db: Database) -> None:
             db.run(f"CREATE INDEX IF NOT EXISTS {definition(db)}")
     else:
         with db.translate_errors():
+            if db.run(IS_PARTITIONED):
+                log.warning(
+                    "cannot index the stored messages in the background,"
+                    " because their table is partitioned; run `DROP INDEX IF"
+                    " EXISTS %s; CREATE INDEX %s`, which pauses the intake",
+                    NAME, definition(db))
+                return
             _build_concurrently(db)
     log.info("indexed the stored messages in %.1f s", time.monotonic() - began)
 
