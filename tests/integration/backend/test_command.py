@@ -269,7 +269,7 @@ class Short(Case):
         self.put(broker, "good")
         worker.popen.wait(rig.WAIT_S)
         Path("crash").unlink()
-        self.start(*run)
+        worker = self.start(*run)
         self.rows(2, "SELECT 1 FROM effect")
         self.assertRegex(self.call("dead", "list"),
                          r"\n1 .* gw/a/data +KeyError: 'no such sensor'\n$")
@@ -278,9 +278,14 @@ class Short(Case):
         self.assertEqual(self.rows(3, "SELECT payload FROM effect"),
                          [(b"crash",), (b"good",), (b"raise",)])
         self.call("forget", "a")
-        self.assertEqual(self.rows(1, "SELECT count(*) FROM postbag_id UNION"
+        self.assertEqual(self.rows(2, "SELECT count(*) FROM postbag_id UNION"
                                    " SELECT count(*) FROM postbag_fleet"),
-                         [(0,)])
+                         [(0,), (3,)])
+        self.assertEqual(worker.end(), 0)
+        with contextlib.closing(sqlite3.connect("backend.db")) as db, db:
+            db.execute("UPDATE postbag_forgotten SET forgotten_ms = 0")
+        self.start(*run)
+        self.rows(1, "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM postbag_id)")
 
 
 class Long(Case):

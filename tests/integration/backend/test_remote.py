@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
@@ -16,13 +17,14 @@ import backend
 import rig
 import scene
 from postbag_backend import report
-from postbag_backend.cli import verbs
+from postbag_backend.cli import arguments, verbs
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.push import headers
 from postbag_backend.settings import sync
 from postbag_backend.store import commands, requests, schema
 from postbag_backend.store.retention import Retention
+from postbag_backend.worker import prune
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
 from samples import health, message, question, reply
@@ -291,6 +293,66 @@ class Rules:
                       self.call(*send, "--yes", "--wait", code=3))
         self.assertEqual(self.problems(), {"a": [], "b": []})
 
+    def broadcast(self):
+        self.call("send", "*", "dose", "--yes", "--id", "i" * 52)
+        return sorted(self.sql("SELECT gateway, id FROM postbag_command"))
+
+    def test_broadcast_has_the_same_ids_after_a_restore(self):
+        self.receive(health(gateway="水" * 255))
+        before = self.broadcast()
+        for table in "command", "gateway":
+            self.sql(f"DELETE FROM postbag_{table}")
+        for name in "水" * 255, "b", "a":
+            self.receive(health(gateway=name))
+        self.assertEqual((self.broadcast(), len(before)), (before, 3))
+
+    def test_broadcast_of_0_7_0_is_repeated_only_for_new_gateways(self):
+        self.sql("INSERT INTO postbag_command(id, gateway, name, payload)"
+                 f" SELECT '{'i' * 52}@' || number, name, 'dose', ?"
+                 " FROM postbag_gateway", b"")
+        self.call("forget", "b")
+        self.receive(health(gateway="b"), health(gateway="c"))
+        self.assertEqual([name for name, _ in self.broadcast()], list("abc"))
+
+    @mock.patch.object(prune, "STEP_ROWS", 1)
+    def test_forget_leaves_the_ids_for_keep_days(self):
+        self.receive(message(6))
+        self.call("forget", "a")
+        for days, stored in (89, 4), (1, 6):
+            self.receive(message(5), message(7))
+            self.assertEqual(len(self.sql("SELECT 1 FROM postbag_message")), 4)
+            self.sql("UPDATE postbag_forgotten"
+                     " SET forgotten_ms = forgotten_ms - ?", days * 86400000)
+            while prune.step_forgotten(self.db, 90):
+                pass
+            self.receive(*map(message, (5, 6, 7)), message(5, gateway="b"))
+            self.assertEqual(self.sql("SELECT count(*) FROM postbag_message"),
+                             [stored])
+        self.assertEqual(self.sql("SELECT * FROM postbag_forgotten"), [])
+
+    def test_forget_leaves_the_ids_in_a_database_of_0_7_0(self):
+        self.sql("DROP TABLE IF EXISTS postbag_forgotten")
+        self.call("forget", "a")
+        self.receive(message(5))
+        self.assertEqual(self.sql("SELECT count(*) FROM postbag_message"), [2])
+
+    def test_unknown_name_is_warned_of(self):
+        self.call("send", "a", "dose")
+        for verb, *more in ("cancel", "--all"), ("commands",), ("requests",):
+            self.assertIn("no gateway A", self.call(verb, "A", *more))
+            self.assertNotIn("no gateway", self.call(verb, "b", *more))
+        self.assertEqual(self.states("commands"), ["waiting"])
+
+    def test_command_for_a_name_that_no_gateway_can_have_is_rejected(self):
+        for name in "*", "+", "gw#", "gw/a", "a*":
+            self.sql("INSERT INTO postbag_command(gateway, name)"
+                     " VALUES (?, 'dose')", name)
+        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assertEqual(self.states("commands"),
+                         ["rejected"] * 4 + ["waiting"])
+        self.assertIn("a row for each gateway", self.call("commands"))
+        self.assertEqual(set(self.problems()), {"a", "b", "a*"})
+
     def test_long_queue_of_one_gateway_does_not_hold_back_another(self):
         with self.db.transaction():
             self.db.insert("postbag_command", "gateway, name", [
@@ -348,6 +410,21 @@ class Sqlite(Rules, unittest.TestCase):
         self.assertIn("DEAD: dead letters", self.call("status", typed=""))
         self.assertEqual(len(self.call("status").splitlines()), 3)
 
+    def test_durations_are_spelled_as_on_the_gateway(self):
+        for text, seconds in {
+                "1h30m": 5400, "5min": 300, "2H": 7200, "1w": 604800,
+                "1.5 hours 2 s ": 5402, "500ms": 0.5, "2592000s": 2592000
+                }.items():
+            self.assertEqual(arguments.duration(text), seconds)
+            self.assertEqual(arguments.retention(text), seconds)
+            self.assertAlmostEqual(arguments.past_time(text) / 1000,
+                                   time.time() - seconds, delta=60)
+        for text in "", "0s", "1h30", "1,5h", "-1s", "1month", "9999999w":
+            self.assertIn("such as", self.call("send", "a", "x",
+                                               f"--ttl={text}", code=2))
+        self.assertIn("180d", self.call("run", "URL", "--keep-messages=6M",
+                                        code=2))
+
     def test_header_with_a_comment_or_a_variable_is_warned_of(self):
         path = Path(self.place + "-headers")
         path.write_text("A: Bearer s3cret # prod\nB: Bearer $T\nC: a#b$c\n")
@@ -360,6 +437,19 @@ class Sqlite(Rules, unittest.TestCase):
 class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
         return backend.empty_postgresql().url()
+
+    def test_forget_during_a_handler_leaves_no_gateway_without_a_name(self):
+        other = self.enterContext(contextlib.closing(self.db.twin()))
+        with ThreadPoolExecutor() as pool, self.db.transaction():
+            prune.forget(self.db, "a")
+            done = pool.submit(scene.store, other, message(9, sequence=""))
+            rig.wait_for(lambda: self.db.run(
+                "SELECT 1 FROM pg_locks WHERE NOT granted"), "a lock wait")
+        done.result()
+        self.assertEqual(self.problems(), {"b": []})
+        scene.store(other, message(9, gateway="b"),
+                    handler=lambda *_: self.call("forget", "b"))
+        self.assertEqual(self.problems(), {})
 
 
 if __name__ == "__main__":

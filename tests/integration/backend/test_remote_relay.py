@@ -64,6 +64,7 @@ class Sqlite(test_settings.Case):
         worker.end()
         self.verb("forget", "a")
         self.sql("DELETE FROM postbag_message")
+        self.sql("DELETE FROM postbag_id")
         self.verb("resend", "a", "--timeout=0.01", code=6)
         self.run_worker()
         self.call("put", "a.db", "gw/a/data", "-m", "3", program=[rig.COMMAND])

@@ -115,7 +115,8 @@ class Fleet:
     def command_each_gateway(self) -> None:
         self.sql("INSERT INTO postbag_command(id, gateway, name)"
                  f" SELECT 'gw' || n || '-{self.commands_each}', 'gw' || n,"
-                 f" 'count' FROM generate_series(1, {len(self.apps)}) AS n")
+                 f" 'count' FROM generate_series(1, {len(self.apps)}) AS n"
+                 " ON CONFLICT (id) DO NOTHING")
         self.commands_each += 1
 
     def step(self) -> None:

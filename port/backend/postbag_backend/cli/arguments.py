@@ -16,7 +16,15 @@ from ..store.listing import STATES
 from . import environment
 from .remote import DEFAULT_WAIT_S
 
-UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+# The gateway takes the same spellings.
+UNITS = {name: seconds for names, seconds in (
+    ("ms msec millisecond milliseconds", 0.001),
+    ("s sec secs second seconds", 1), ("m min mins minute minutes", 60),
+    ("h hr hrs hour hours", 3600), ("d day days", 86400),
+    ("w week weeks", 604800)) for name in names.split()}
+TERM = rf"(\d+(?:\.\d+)?)\s*({'|'.join(UNITS)})(?![a-z])\s*"
+BARE_SECONDS = re.compile(r"\s*\+?\d{1,6}(\.\d+)?\s*")
+MAX_SECONDS = 10**6 * 86400
 MAX_BATCH = 10_000
 ONE_OR_ALL = "its name, or '*' for all known gateways"
 YES = "do not ask before sending to '*'"
@@ -26,24 +34,37 @@ DEFAULT = " (default: %(default)s)"
 
 
 def duration(text: str) -> float:
-    """The seconds in a time such as 90, 30s, 5m, 2h or 1d."""
-    parts = re.fullmatch(r"(\d{1,6}(?:\.\d+)?)([smhd]?)", text)
-    if not parts or float(parts[1]) == 0:
-        raise ValueError(text)
-    return float(parts[1]) * UNITS[parts[2]]
+    """The seconds in a time such as 90, 30s, 5min, 1h30m or 1w."""
+    seconds = 0.0
+    if BARE_SECONDS.fullmatch(text):
+        seconds = float(text)
+    elif _has_units(text):
+        seconds = sum(float(number) * UNITS[unit]
+                      for number, unit in re.findall(TERM, text.lower()))
+    if not 0 < seconds < MAX_SECONDS:
+        raise ArgumentTypeError(f"{text!r} is not a duration such as 30s, 5m,"
+                                " 1h30m or 7d")
+    return seconds
+
+
+def _has_units(text: str) -> bool:
+    return bool(re.fullmatch(rf"\s*(?:{TERM})+", text.lower()))
 
 
 def retention(text: str) -> float:
     """It needs a unit, so that 30 cannot delete what 30d was meant to keep."""
-    if not text[-1:].isalpha():
+    if BARE_SECONDS.fullmatch(text):
         raise ArgumentTypeError(f"{text!r} needs a unit, as in 30d")
+    if re.fullmatch(r"[\d.\s]+M\s*", text):
+        raise ArgumentTypeError(f"{text!r} could mean minutes or months; six"
+                                " months are 180d")
     return duration(text)
 
 
 def past_time(text: str) -> int:
     """Milliseconds since 1970, from an age or from a date with a time zone."""
     try:
-        if text.endswith(tuple("smhd")):
+        if _has_units(text):
             seconds = time.time() - duration(text)
         elif (moment := datetime.fromisoformat(text)).tzinfo:
             seconds = moment.timestamp()
@@ -174,8 +195,8 @@ def parse() -> Namespace:
                       " its own")
     verb("retire", "Let receipts no longer wait for a consumer, or end"
          " pushing.").add_argument("consumer", help="its name, or push")
-    verb("forget", "Remove a retired gateway, and cancel its commands. If it"
-         " returns, its old messages can be applied again."
+    verb("forget", "Remove a retired gateway, and cancel its commands. The"
+         " ids of its messages stay for --keep-days calendar days."
          ).add_argument("gateway", help="its name, as in status")
     for each in (status, metrics, dead):
         each.add_argument("--limit", type=count, default=2**62, metavar="N",

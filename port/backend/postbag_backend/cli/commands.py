@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The verbs `commands`, `requests`, `cancel` and `forget`."""
 import json
+import logging
 import shutil
 import sys
 from argparse import Namespace
@@ -25,6 +26,7 @@ KEEP_LISTED = (
      "see `dead list --consumer NAME`"),
     ("postbag_postponed", "true", "postponed message",
      "a worker tries again"))
+log = logging.getLogger(__name__)
 
 
 def show(db: Database, args: Namespace) -> int:
@@ -37,7 +39,8 @@ def show(db: Database, args: Namespace) -> int:
         if is_request:
             remote.check_table(db)
         records, now_ms = rows.newest(db, args.limit), db.now_ms()
-        counts = rows.counts(db)
+        if not (counts := rows.counts(db)):
+            _warn_if_unknown(db, args.gateway)
     if args.output == "json":
         print(json.dumps(records))
         return 0
@@ -70,6 +73,8 @@ def cancel(db: Database, args: Namespace) -> int:
             if args.id and not lines and (counts := rows.counts(db)):
                 raise Error(f"{safe(args.id)} no longer waits"
                             f" ({queueing.summary(counts)})")
+        if not lines:
+            _warn_if_unknown(db, args.gateway)
     if not lines and args.id is not None:
         raise Error(f"{safe(args.gateway)} has no command {safe(args.id)} to"
                     " cancel; see `commands`, and use `unset` for a setting")
@@ -85,8 +90,8 @@ def forget(db: Database, args: Namespace) -> int:
         for queue in _queues(db):
             lines += _cancel(db, Selection(queue, "gateway = ?", (name,)))
         if prune.forget(db, name):
-            lines.insert(0, f"Forgot {safe(name)} and the ids of its messages."
-                         " Stored messages stay.")
+            lines.insert(0, f"Forgot {safe(name)}. Stored messages stay, and"
+                         " their ids stay for --keep-days.")
         for table, condition, noun, remedy in KEEP_LISTED:
             if count := _count(db, table, condition, name):
                 lines.append(f"{safe(name)} stays listed for"
@@ -99,6 +104,13 @@ def forget(db: Database, args: Namespace) -> int:
                          " gateway of this name.")
     print("\n".join(lines))
     return 0
+
+
+def _warn_if_unknown(db: Database, gateway: str) -> None:
+    if gateway != FLEET and not db.run(
+            "SELECT 1 FROM postbag_gateway WHERE name = ?", gateway):
+        log.warning("no gateway %s is known; `status` lists the names",
+                    safe(gateway))
 
 
 def _queues(db: Database) -> list[commands.Queue]:

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 """Queues a command or request for a gateway or the fleet, and waits for it."""
+import base64
 import contextlib
+import hashlib
 import logging
 import sys
 import time
 
-from ..db.database import Database, Unavailable
+from ..db.database import Database, Unavailable, json_array
 from ..model import Error
 from ..protocol.settings_document import FLEET
 from ..protocol.topics import MAX_NAME_LENGTH
@@ -17,7 +19,7 @@ EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
               "waiting": 6}
 POLL_S = 0.1
 POLL_SHARE = 0.2  # of the time, at most
-MAX_FLEET_ID = 52  # leaves room for a gateway's number
+MAX_FLEET_ID, ENDING_LENGTH = 52, 10  # with the mark, an id's 63 characters
 # The empty name has the messages whose topic names no gateway.
 KNOWN = "postbag_gateway WHERE name <> ''"
 log = logging.getLogger(__name__)
@@ -53,20 +55,31 @@ def add(db: Database, queue: Queue, gateway: str, given_id: str,
         values: dict[str, object]) -> tuple[Selection, list[int]]:
     """Returns the rows with this id, and the numbers of the new ones."""
     marks = ", ?" * len(values)
-    first: tuple[str, ...] = (given_id, gateway)
     source = f"VALUES (?, ?{marks})"
+    given = (given_id, gateway, *values.values())
     rows = Selection(queue, "id = ?", (given_id,))
     if gateway == FLEET:
         if not 0 < len(given_id) <= MAX_FLEET_ID:
             raise Error(f"an id for the fleet has 1 to {MAX_FLEET_ID}"
                         " characters")
-        first = (given_id + FLEET_MARK,)
-        source = f"SELECT CAST(? AS text) || number, name{marks} FROM {KNOWN}"
         rows = Selection(queue).with_id(given_id)
+        # Release 0.7.0 has ended these ids in the gateway's number.
+        served = {name for name, in rows.read(db, "gateway")}
+        source = f"SELECT value->>0, value->>1{marks} FROM {{rows}} WHERE true"
+        given = (*values.values(), json_array(
+            (_fleet_id(given_id, name), name)
+            for name, in db.run(f"SELECT name FROM {KNOWN} ORDER BY number")
+            if name not in served))
     return rows, [number for number, in db.run(
         f"INSERT INTO {queue.table}(id, gateway, {', '.join(values)})"
-        f" {source} ON CONFLICT (id) DO NOTHING RETURNING number",
-        *first, *values.values())]
+        f" {source} ON CONFLICT (id) DO NOTHING RETURNING number", *given)]
+
+
+def _fleet_id(given_id: str, gateway: str) -> str:
+    """Derives a gateway's id from its name, which a restore cannot change."""
+    ending = base64.urlsafe_b64encode(
+        hashlib.sha256(gateway.encode()).digest()).decode()
+    return given_id + FLEET_MARK + ending[:ENDING_LENGTH]
 
 
 def warn_if_absent(db: Database, queue: Queue, gateway: str) -> None:

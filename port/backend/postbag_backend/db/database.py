@@ -8,6 +8,7 @@ Statements are written once, with ? for parameters and these macros:
     {among}        tests whether a text is in a JSON array
     {row_id}       the address of a row
     {as_digest}    converts 32 hex digits to the type {digest}
+    {for_update}   locks the selected rows
     {skip_locked}  locks the selected rows, and omits those already locked
     {locked}       is true, once it has the lock with the given number
 """

@@ -24,7 +24,7 @@ MACROS = {
     "among": "= ANY(ARRAY(SELECT json_array_elements_text(CAST(? AS json))))",
     "locked": "pg_advisory_xact_lock(CAST(? AS bigint)) IS NOT NULL",
     "bytes": "bytea", "json": "json", "digest": "uuid",
-    "random_id": "gen_random_uuid()",
+    "random_id": "gen_random_uuid()", "for_update": "FOR NO KEY UPDATE",
     "key_only": "", "often_updated": "WITH (fillfactor = 50)"}
 TEXT, JSON = 25, 114  # type OIDs
 # SQLSTATE prefixes of faults that one message can cause: a lost connection,

@@ -16,7 +16,7 @@ MACROS = {
     "locked": "? IS NOT NULL",  # the transaction has the only write lock
     "bytes": "blob", "json": "text", "digest": "text",
     "random_id": "lower(hex(randomblob(16)))",
-    "key_only": "WITHOUT ROWID", "often_updated": ""}
+    "key_only": "WITHOUT ROWID", "often_updated": "", "for_update": ""}
 TEMPORARY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR,
              sqlite3.SQLITE_PROTOCOL, sqlite3.SQLITE_CORRUPT)
 

@@ -30,6 +30,8 @@ STEP_BYTES = 4 * 1024 * 1024
 DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
                 "expired": "expired"}
 MAX_REASON_LENGTH = 200
+NO_GATEWAY = ("cannot be sent: a gateway's name is not *, and has no +, # or"
+              " /; insert a row for each gateway, or use `send '*'`")
 # The envelope has these, or the gateway or the worker acts on them.
 RESERVED = {"specversion", "id", "source", "type", "sequence", "partitionkey",
             "keyversion", "replay", "datacontenttype", "data", "data_base64",
@@ -199,6 +201,12 @@ def _give_up(db: Database, queue: Queue, limits: tuple[int, int]) -> None:
     db.run(f"UPDATE {queue.table} SET {END} WHERE number IN (SELECT number"
            f" FROM {queue.table} WHERE state = 'waiting' AND {queue.is_over}"
            " {skip_locked})", "never sent", "no reply in time", *limits)
+    db.run(f"UPDATE {queue.table} SET state = 'rejected', detail = ?,"
+           " settled_ms = {now} WHERE number IN (SELECT number"
+           f" FROM {queue.table} WHERE state = 'waiting' AND sends = 0"
+           " AND (gateway = '*' OR gateway LIKE ? OR gateway LIKE ?"
+           " OR gateway LIKE ?) {skip_locked})",
+           NO_GATEWAY, "%+%", "%#%", "%/%")
 
 
 def _due(db: Database, queue: Queue) -> list[Row]:

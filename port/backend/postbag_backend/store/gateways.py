@@ -15,7 +15,8 @@ MISSED_REPORTS = 3
 # Another worker may still be committing what was sent before a last will.
 WILL_HOLDS_MS = 5000
 
-# This is an upsert because an UPDATE cannot choose the order of its locks.
+# This is an upsert because an UPDATE cannot choose the order of its locks. It
+# first locks each row, and so skips a gateway that was forgotten meanwhile.
 CONTACT = f"""
 INSERT INTO postbag_gateway AS g(number, name, contact_ms, message_ms,
   asked_ms, unprotected_ms, mqtt5, shared)
@@ -26,8 +27,10 @@ SELECT number, '',
   CASE WHEN signs & {UNPROTECTED} > 0 THEN now END,
   CASE WHEN signs & {MQTT5 | MQTT3} > 0 THEN signs & {MQTT5} > 0 END, ?
 FROM (SELECT CAST(value->0 AS integer) AS number, (SELECT {{now}}) AS now,
-  CAST(value->1 AS integer) AS signs FROM {{rows}} ORDER BY 1) AS given
-WHERE true ON CONFLICT (number) DO UPDATE SET
+  CAST(value->1 AS integer) AS signs FROM {{rows}}) AS given
+WHERE (SELECT true FROM postbag_gateway WHERE number = given.number
+  {{for_update}})
+ON CONFLICT (number) DO UPDATE SET
   day = g.day + CASE WHEN excluded.message_ms / 86400000
     > g.message_ms / 86400000 THEN 1 ELSE 0 END,
   offline_ms = CASE WHEN excluded.contact_ms > g.offline_ms + {WILL_HOLDS_MS}
@@ -87,7 +90,7 @@ def note_contact(db: Database, known: Known, arrivals: Iterable[Arrival],
         signs[arrival.message.gateway] |= (
             MESSAGE if arrival.message.id else MESSAGE | UNPROTECTED)
     db.run(CONTACT, shared, json.dumps(
-        [(known[name][0], sign) for name, sign in signs.items()]))
+        sorted((known[name][0], sign) for name, sign in signs.items())))
 
 
 def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],

@@ -378,7 +378,10 @@ class Worker:
                 sync.step(self.db)
             if time.monotonic() > self._tidy_at:
                 self._tidy_at = time.monotonic() + TIDY_S
-                prune.tidy(self.db)
+                if prune.step_forgotten(self.db, self.keep_days):
+                    self._tidy_at = 0
+                else:
+                    prune.tidy(self.db)
         except broker.Lost:
             raise
         except Error as error:

@@ -2,7 +2,8 @@
 """Forgets old ids and sequence numbers, in small steps.
 
 Age counts only the days on which the gateway delivered a new message. So a
-gateway that was away, paused or stalled finds its ids as it left them.
+gateway that was away, paused or stalled finds its ids as it left them. The
+ids of a forgotten gateway age by the calendar.
 """
 from ..db.database import Database
 from ..settings import sync
@@ -10,6 +11,7 @@ from ..settings import sync
 STEP_ROWS = 2000
 STEP_GATEWAYS = 20
 SEQUENCE_DAYS = 1  # forgetting these can only cause a resend
+BY_NUMBER = ("postbag_sequence", "postbag_report", "postbag_floor")
 
 
 def step(db: Database, keep_days: int) -> int:
@@ -39,6 +41,24 @@ def step(db: Database, keep_days: int) -> int:
     return ids
 
 
+def step_forgotten(db: Database, keep_days: int) -> bool:
+    """Deletes some ids of a gateway that was forgotten so many days ago.
+    Returns False if there is no such gateway."""
+    with db.transaction():
+        due = db.run("SELECT gateway FROM postbag_forgotten"
+                     " WHERE ({now} - forgotten_ms) / 86400000 >= ?"
+                     " LIMIT 1 {skip_locked}", keep_days)
+        for number, in due:
+            if not db.run(
+                    "DELETE FROM postbag_id WHERE digest IN (SELECT digest"
+                    " FROM postbag_id WHERE gateway = ? ORDER BY day LIMIT ?)"
+                    " RETURNING 1", number, STEP_ROWS):
+                # A worker may have added rows while `forget` ran.
+                for table in (*BY_NUMBER, "postbag_forgotten"):
+                    db.run(f"DELETE FROM {table} WHERE gateway = ?", number)
+    return bool(due)
+
+
 def tidy(db: Database) -> None:
     """Deletes the rows that have lost their purpose."""
     with db.transaction():
@@ -51,14 +71,17 @@ def tidy(db: Database) -> None:
 
 
 def forget(db: Database, name: str) -> bool:
-    """Inside a transaction, removes a gateway with its ids and versions. Its
-    messages stay. Returns False if nothing was known of it."""
+    """Inside a transaction, removes a gateway with its versions. Its
+    messages stay, and so do their ids, since it may return and resend them.
+    Returns False if nothing was known of it."""
     found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
                    " RETURNING number", name)
     for number, in found:
-        for table in filter(db.has_table, ("postbag_id", "postbag_sequence",
-                                           "postbag_report", "postbag_floor")):
+        for table in filter(db.has_table, BY_NUMBER):
             db.run(f"DELETE FROM {table} WHERE gateway = ?", number)
+        if db.has_table("postbag_forgotten"):
+            db.run("INSERT INTO postbag_forgotten(gateway) VALUES (?)"
+                   " ON CONFLICT DO NOTHING", number)
     for table in filter(db.has_table, ("postbag_key", "postbag_gap")):
         found += db.run(f"DELETE FROM {table} WHERE gateway = ? RETURNING 1",
                         name)
