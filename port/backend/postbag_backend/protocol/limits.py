@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The limits of one message. docs/backend/README.md states them."""
+"""The limits of one message. Those of a batch are in batches.py."""
 MAX_PAYLOAD = 16 * 1024 * 1024  # the highest max_payload of a gateway
 MAX_ATTRIBUTES = MAX_PAYLOAD  # characters, in all names and values
 MAX_MEMBERS = 100_000  # of an event in JSON
