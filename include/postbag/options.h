@@ -164,7 +164,7 @@
         "only what detects duplicates") \
     X(U32, inbox_accept_ms, 5000, 1, 5000, "ms", \
         "longest wait for the write lock to store a command; nothing is " \
-        "sent meanwhile; 0.6.0 refuses a value above 1s") \
+        "sent meanwhile") \
     X(STR, identity, "cloudevents,id,correlation,json:$.id", 1, 255, "", \
         "where to find a command's ID, first match of up to 8: cloudevents " \
         "(id with source), id (user property), correlation (data), json:PATH " \
