@@ -14,10 +14,11 @@ from .model import DEFAULT_CONSUMER
 from .store import dead, overview
 from .store.overview import Record
 
-FLEET = (*overview.COLUMNS, "reported_ms")
+FLEET = (*overview.COLUMNS, "reported_ms", "message_ms")
 LEGEND = """\
 BACKLOG: messages on the gateway. WAITING: commands without a reply yet.
-UNKNOWN: commands that may or may not have run. DEAD: dead letters here."""
+UNKNOWN: commands that may or may not have run. DEAD: dead letters here.
+REPORTED: its last health report. MESSAGE: its last message."""
 DEAD = ("number", "received_ms", "gateway", "topic", "error")
 SEVERITIES = ("OK", "WARNING", "CRITICAL")
 SPANS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))

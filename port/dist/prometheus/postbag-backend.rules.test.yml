@@ -268,3 +268,17 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: A gateway's certificate expires soon or has expired
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_backend_fleet_no_messages{job="bad",instance="a"}'
+        values: 1x40
+      - series: 'postbag_backend_fleet_no_messages{job="good",instance="a"}'
+        values: 0x30 1x10
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagGatewayNoMessages
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: A gateway is in contact, but sends no messages

@@ -106,6 +106,14 @@ groups:
         annotations:
           summary: The gateway is online, but its settings differ from the server's
 
+      # This needs a worker with --max-silence.
+      - alert: PostbagGatewayNoMessages
+        expr: max without (instance) (postbag_backend_fleet_no_messages) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A gateway is in contact, but sends no messages
+
       - alert: PostbagGatewayCritical
         expr: max without (instance) (postbag_backend_severity) == 2
         for: 5m

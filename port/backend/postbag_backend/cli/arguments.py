@@ -247,6 +247,9 @@ def _run(parser: ArgumentParser) -> None:
         " fleet page, /ready and /metrics, by default on 127.0.0.1")
     add("--limit", type=count, default=1000, metavar="N",
         help="name at most N gateways in /metrics, the worst first" + DEFAULT)
+    add("--max-silence", type=duration, metavar="TIME", help="report the"
+        " problem no_messages for a gateway that is in contact, but has sent"
+        " no message for this long")
     add("--keep-messages", type=retention, metavar="TIME",
         help="delete stored messages after this time, such as 30d; m means"
         " minutes")

@@ -176,7 +176,7 @@ def _run(db: Database, args: Namespace) -> int:
                     watchdog=Watchdog(args.handler_timeout))
     worker = Worker(writer, begin, endpoints, subscription, args.resend_for,
                     args.keep_days, args.max_command, _retentions(args),
-                    (args.handler or "").replace(":", "."))
+                    (args.handler or "").replace(":", "."), args.max_silence)
     log.info("using %s", db.name)
     if args.resend_for >= GATEWAY_KEEPS_IDS_S:
         log.warning("a command can run twice unless the gateways'"

@@ -79,6 +79,17 @@ def note_setup(db: Database, name: str, handler: str,
                name, db.storable(handler), db.storable(topic_filter))
 
 
+def note_max_silence(db: Database, name: str, limit_s: float | None) -> None:
+    """Stores a consumer's --max-silence for all readers, or removes it."""
+    with db.transaction():
+        if limit_s is None:
+            db.run("DELETE FROM postbag_silence WHERE consumer = ?", name)
+        else:
+            db.run("INSERT INTO postbag_silence VALUES (?, ?) ON CONFLICT"
+                   " (consumer) DO UPDATE SET limit_ms = excluded.limit_ms",
+                   name, int(limit_s * 1000))
+
+
 def _check_storing(db: Database, name: str) -> None:
     """Each consumer has its own ids, so two would store each message twice."""
     while not db.try_lock("storing"):

@@ -70,6 +70,10 @@ def _register(db: Database, names: set[str]) -> Known:
             "INSERT INTO postbag_gateway(name) SELECT value->>0 FROM {rows}"
             " WHERE true ON CONFLICT DO NOTHING RETURNING name, number, day",
             json_array([name] for name in sorted(new)))}
+        db.run("INSERT INTO postbag_first_contact(gateway)"
+               " SELECT CAST(value->0 AS integer) FROM {rows} WHERE true"
+               " ON CONFLICT DO NOTHING",
+               json_array(known[name] for name in new & known.keys()))
     if raced := names - known.keys():
         known |= _register(db, raced)
     return known
@@ -86,11 +90,18 @@ def note_contact(db: Database, known: Known, arrivals: Iterable[Arrival],
         if isinstance(arrival.control, Question):
             sign |= ASKED
         signs[arrival.message.gateway] |= sign
-    for arrival in new:
+    for arrival in filter(_is_from_application, new):
         signs[arrival.message.gateway] |= (
             MESSAGE if arrival.message.id else MESSAGE | UNPROTECTED)
     db.run(CONTACT, shared, json.dumps(
         sorted((known[name][0], sign) for name, sign in signs.items())))
+
+
+def _is_from_application(arrival: Arrival) -> bool:
+    """The relay itself answers requests and reports expired commands."""
+    attributes = arrival.message.attributes
+    return not (arrival.answers_request or "causationid" in attributes
+                and attributes.get("status") == "expired")
 
 
 def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],

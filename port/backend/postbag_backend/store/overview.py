@@ -9,6 +9,9 @@ Record = dict[str, Any]
 COLUMNS = ("gateway", "severity", "online", "contact_ms", "backlog",
            "waiting_commands", "unknown_commands", "dead_letters", "problems")
 SETTINGS = ("settings_differ_ms", "settings_cause", "settings_reason")
+# psycopg would take the percent signs of LIKE for parameters.
+HAS_PROBLEM = ("problems <> '' AND ' ' || problems || ' ' <>"
+               " replace(' ' || problems || ' ', ' {} ', '')")
 # Each total has a condition that selects its gateways, and an amount to sum.
 TOTALS = {
     "gateways": ("true", "1"),
@@ -19,14 +22,14 @@ TOTALS = {
     "waiting_commands": ("waiting_commands > 0", "waiting_commands"),
     "dead_letters": ("dead_letters > 0", "dead_letters"),
     "settings_differ": ("settings_differ_ms IS NOT NULL", "1"),
-    # psycopg would take the percent signs of LIKE for parameters.
-    "certificates_expiring": (
-        "problems <> '' AND ' ' || problems || ' ' <>"
-        " replace(' ' || problems || ' ', ' certificate ', '')", "1")}
+    "no_messages": (HAS_PROBLEM.format("no_messages"), "1"),
+    "certificates_expiring": (HAS_PROBLEM.format("certificate"), "1")}
 MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
 # When the last health report of a gateway in `matching` arrived.
 REPORTED = """(SELECT reported_ms FROM postbag_gateway AS g JOIN postbag_report
   AS r ON r.gateway = g.number WHERE g.name = matching.gateway)"""
+LAST_MESSAGE = """(SELECT message_ms FROM postbag_gateway
+  WHERE name = matching.gateway)"""
 # Select the sort keys before the other columns. PostgreSQL sorts several times
 # more slowly if a text or a NULL comes before the keys in a row.
 SORT_KEYS = """severity AS by_severity, online AS by_online,
@@ -38,22 +41,29 @@ WORST_FIRST = ("by_severity DESC, by_online, by_backlog DESC,"
 
 def source(db: Database) -> str:
     """A subquery for the gateways, with `health`, COLUMNS and SETTINGS. Older
-    workers share the views, so the settings are added here."""
+    workers share the views, so settings and silence are added here."""
     if not db.has_table("postbag_setting"):
         view = ("postbag_judged" if db.has_table("postbag_judged")
                 else "postbag_fleet")  # in a database of release 0.4.0
         return f"""(SELECT *, CAST(NULL AS bigint) AS settings_differ_ms,
           NULL AS settings_cause, NULL AS settings_reason FROM {view})"""
-    return """(SELECT j.gateway, online, contact_ms, backlog, waiting_commands,
-      unknown_commands, dead_letters, health,
-      CASE WHEN severity = 0 AND differs_ms IS NOT NULL THEN 1
+    silent, activity = "false", ""
+    if db.has_table("postbag_activity") and db.run(
+            "SELECT 1 FROM postbag_silence"):
+        silent = "a.gateway IS NOT NULL"
+        activity = ("LEFT JOIN postbag_activity AS a"
+                    " ON a.gateway = j.gateway AND no_messages")
+    return f"""(SELECT j.gateway, online, contact_ms, backlog,
+      waiting_commands, unknown_commands, dead_letters, health,
+      CASE WHEN severity = 0 AND (differs_ms IS NOT NULL OR {silent}) THEN 1
         ELSE severity END AS severity,
       CASE WHEN differs_ms IS NULL THEN problems
-        ELSE problems || ' settings_differ' END AS problems,
+        ELSE problems || ' settings_differ' END ||
+      CASE WHEN {silent} THEN ' no_messages' ELSE '' END AS problems,
       differs_ms AS settings_differ_ms, cause AS settings_cause,
       reason AS settings_reason
     FROM postbag_judged AS j LEFT JOIN postbag_setting_state AS s
-      ON s.gateway = j.gateway AND differs_ms IS NOT NULL)"""
+      ON s.gateway = j.gateway AND differs_ms IS NOT NULL {activity})"""
 
 
 def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
@@ -72,10 +82,11 @@ def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
             matching AS (
               SELECT {SORT_KEYS}, * FROM fleet WHERE {TOTALS[show][0]}
               AND (? OR {MATCHES}) ORDER BY {WORST_FIRST} LIMIT ? OFFSET ?)
-            SELECT *, {reported} FROM (SELECT {sums} FROM fleet) AS totals
+            SELECT *, {reported}, {LAST_MESSAGE}
+            FROM (SELECT {sums} FROM fleet) AS totals
             LEFT JOIN matching ON true ORDER BY {WORST_FIRST}""",
                       not search, f"%{pattern}%", limit, offset)
-    names = (*COLUMNS, *SETTINGS, "reported_ms")
+    names = (*COLUMNS, *SETTINGS, "reported_ms", "message_ms")
     found = (dict(zip(names, row[-len(names):])) for row in rows)
     return ({name: int(total or 0) for name, total in zip(TOTALS, rows[0])},
             [each | {"gateway": str(each["gateway"]),  # bytes in SQLite

@@ -39,7 +39,7 @@ NO_MATCH = join("No gateway matches. To find a message, run ",
                 tag("code", "postbag-backend messages NAME ID"), ".")
 REMEDIES = ("Problem", "Meaning:wide", "Remedy:wide")
 GATEWAYS = ("Gateway", "State:state", "Problems:wide", "Last contact",
-            "Report", "Backlog:number", "Commands:number",
+            "Last message", "Report", "Backlog:number", "Commands:number",
             "Dead letters:number")
 
 
@@ -136,6 +136,7 @@ def _gateway(row: Record, now_ms: int) -> tuple[object, ...]:
         join(*(tag("div", meaning(name, row, now_ms), title=name)
                for name in dict.fromkeys(row["problems"]))),
         relative_time(row["contact_ms"], now_ms) or "never",
+        relative_time(row["message_ms"], now_ms) or "never",
         relative_time(row["reported_ms"], now_ms),
         *(number(row[name] or None)
           for name in ("backlog", "waiting_commands", "dead_letters")))

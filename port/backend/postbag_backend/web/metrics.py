@@ -20,6 +20,7 @@ GATEWAY = {
     "severity": "0 is OK, 1 a warning, 2 critical.",
     "online": "1 unless the gateway is away.",
     "last_contact_timestamp_seconds": "When the gateway was last heard.",
+    "last_message_timestamp_seconds": "When its last new message arrived.",
     "backlog": "Pending messages in the last health report.",
     "waiting_commands": "Commands that wait to be sent or answered.",
     "unknown_commands": "Commands that may or may not have run.",
@@ -33,6 +34,7 @@ FLEET = {
     "waiting_commands": GATEWAY["waiting_commands"],
     "dead_letters": GATEWAY["dead_letters"],
     "settings_differ": "Gateways whose settings differ from the server's.",
+    "no_messages": "Gateways that exceed --max-silence.",
     "certificates_expiring": "Gateways whose certificate expires soon, or has"
     " expired."}
 PUSH = {
@@ -88,8 +90,9 @@ def gauge(name: str, meaning: str, value: float) -> str:
 def _gateways(records: list[Record]) -> Iterable[str]:
     for record in records:
         record["labels"] = _labels(gateway=record["gateway"])
-        record["last_contact_timestamp_seconds"] = (
-            record["contact_ms"] and record["contact_ms"] // 1000)
+        for event in ("contact", "message"):
+            record[f"last_{event}_timestamp_seconds"] = (
+                record[f"{event}_ms"] and record[f"{event}_ms"] // 1000)
     for name, meaning in GATEWAY.items():
         yield _metric(name, meaning, (
             (record["labels"], record[name])

@@ -23,6 +23,10 @@ PROBLEMS = {
         "They may have run, so check before you send them again."
         " `postbag-backend commands NAME --state unknown` lists them, and"
         " `postbag-backend cancel NAME ID --delete` clears one."),
+    "no_messages": (
+        "Its relay has been in contact, but no message has come for too long.",
+        "If it has no backlog, check that its application runs. Otherwise"
+        " `postbag-backend inspect NAME` shows what is blocked."),
     "no_receipts": (
         "It asks for no receipts, so shared workers can lose its messages.",
         "Turn receipts on in its configuration, or run one worker with"

@@ -74,6 +74,7 @@ class Worker:
     max_command: int
     retentions: list[Retention]
     handler_name: str  # empty without a handler
+    max_silence_s: float | None = None
 
     def __post_init__(self) -> None:
         self.db, self._watchdog = self.writer.db, self.writer.watchdog
@@ -138,6 +139,8 @@ class Worker:
                     observer.check(self.db)
                 else:
                     self._register()
+                consumers.note_max_silence(self.db, self.writer.consumer,
+                                           self.max_silence_s)
                 self.heartbeat.beat(self.db)
                 if self.writer.handler and state.is_bypassed(self.db):
                     log.warning(state.NOTHING_STORED)

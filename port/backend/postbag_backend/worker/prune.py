@@ -11,7 +11,8 @@ from ..settings import sync
 STEP_ROWS = 2000
 STEP_GATEWAYS = 20
 SEQUENCE_DAYS = 1  # forgetting these can only cause a resend
-BY_NUMBER = ("postbag_sequence", "postbag_report", "postbag_floor")
+BY_NUMBER = ("postbag_sequence", "postbag_report", "postbag_floor",
+             "postbag_first_contact")
 
 
 def step(db: Database, keep_days: int) -> int:
