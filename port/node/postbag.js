@@ -171,7 +171,7 @@ class Reject extends Error {
   name = "Reject";
 }
 
-/** The client rejects the command, so the sender gets no reason. */
+/** The handler has a bug that no retry can cure, so the command fails. */
 class OwnReject extends Reject {}
 
 /**
@@ -1096,7 +1096,7 @@ class Inbox {
       if (error instanceof Reject && !(error instanceof OwnReject))
         attempt.reason = String(error.message);
       if (error instanceof Reject)
-        attempt.status = "rejected";
+        attempt.status = error instanceof OwnReject ? "failed" : "rejected";
       else if (isTemporary(error) && !isStuck)
         attempt.isTemporary = true;
       else if (attempt.count >= attempt.consumer.maxAttempts)

@@ -54,6 +54,8 @@ _OTHER_TASK = ("another async task has a transaction on this connection: do"
                " not await inside a transaction")
 _OTHER_THREAD = ("another thread has a transaction on this connection: give"
                  " each thread its own connection")
+_YIELDED = ("; if a generator has opened it for this code, as a FastAPI"
+            " dependency does, call only put() here, without transaction()")
 # The bytes that SQLite locks in the database and in the -shm file.
 _SHARED_FIRST, _SHARED_BYTES, _SHM_WRITER, _SHM_IN_USE = (
     0x40000002, 510, 120, 128)
@@ -187,7 +189,7 @@ class Reject(Exception):
 
 
 class _OwnReject(Reject):
-    """The client rejects the command, so the sender gets no reason."""
+    """The handler has a bug that no retry can cure, so the command fails."""
 
 
 class Config(NamedTuple):
@@ -782,7 +784,9 @@ class _Turn:
             limit_ms = turns[0].timeout_ms if turns else None
             if limit_ms is not None and (
                     time.monotonic() - begun >= limit_ms / 1000):
-                raise _Locked(f"database is locked: {_OTHER_THREAD}")
+                is_yielded = not (turns[-1].is_task or turns[-1].is_running())
+                raise _Locked(f"database is locked: {_OTHER_THREAD}"
+                              + (_YIELDED if is_yielded else ""))
             self.changed.wait(_POLL_S)
 
     def __enter__(self) -> _Turn:
@@ -1373,10 +1377,10 @@ class Inbox:
             is_stuck = (attempt.was_locked
                         and (age_ms or 0) > attempt.consumer.retry_cap_ms
                         and "is locked" in f"{error}{error.__cause__}")
-            if isinstance(error, Reject):
-                attempt.status = "rejected"
-                if not isinstance(error, _OwnReject):
-                    attempt.reason = str(error)
+            if isinstance(error, _OwnReject):
+                attempt.status = "failed"
+            elif isinstance(error, Reject):
+                attempt.status, attempt.reason = "rejected", str(error)
             elif _is_temporary(error) and not is_stuck:
                 attempt.is_temporary = True
             elif attempt.count >= attempt.consumer.max_attempts:

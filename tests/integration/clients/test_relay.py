@@ -94,6 +94,18 @@ class WithRelay:
         rig.wait_for(lambda: finding in self.postbag("metrics", self.db_path),
                      "a rejection without an answer is a problem")
 
+    def test_bug_in_a_handler_is_a_problem_but_a_silent_rejection_is_not(self):
+        self.relay(self.server, "reply_dead = 1")
+        self.app()
+        for count, payload in enumerate(("reject silently", "bad reply"), 1):
+            self.publish(self.server, "cmd/valve", payload,
+                         "-D", "publish", "user-property", "id", payload,
+                         "-D", "publish", "response-topic", "res/valve")
+            rig.wait_for(lambda: len(self.replies.messages()) == count, payload)
+            self.assertEqual(
+                'check="inbox"' in self.postbag("metrics", self.db_path),
+                payload == "bad reply")
+
     def test_client_reports_a_consumer_name_unknown_to_the_relay(self):
         self.relay(self.server)
         self.app(consumer="vlave").wait_err(

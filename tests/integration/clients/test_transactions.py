@@ -375,6 +375,22 @@ class Threads(Case):
         asyncio.run(main())
         self.assert_both(3)
 
+    def test_block_inside_a_generators_transaction_is_told_the_remedy(self):
+        db = self.shared(timeout=0.01)
+
+        def dependency():
+            with postbag.transaction(db):
+                yield db.execute(INSERT)
+
+        parts = dependency()
+        self.in_thread(next, parts)
+        with self.assertRaisesRegex(sqlite3.OperationalError,
+                                    "is locked: .*generator.*only put"):
+            postbag.transaction(db)(put)(db)
+        put(db)
+        self.in_thread(list, parts)
+        self.assert_both(1)
+
     def test_inbox_takes_turns_with_other_threads(self):
         db, stop = self.shared(timeout=rig.WAIT_S), threading.Event()
         inbox = postbag.Inbox(db).on("a", lambda _: put(db))
