@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 """Compare postbag-backend with a bare subscriber and with the PostgreSQL
 example of release 0.3.0, which is read from the git history. Then compare
-the worker with those of releases 0.6.0 and 0.5.0, and measure how fast it
+the worker with those of releases 0.7.0 and 0.5.0, and measure how fast it
 sets messages aside when its handler always fails, and retries them. Last,
 compare `push` with the worker that feeds it and with that of release 0.6.0,
 and run it beside a refused gateway and behind nginx with a rate limit.
@@ -43,6 +43,7 @@ import services  # noqa: E402
 from mqttwire import packet, text, varint  # noqa: E402
 
 RELEASE, RELEASE_050, RELEASE_060 = "507d227c", "ef543d8e", "e9b54177"
+RELEASE_070 = "b54da85c"
 SOURCES = 50_000
 DATABASES = "SQLite", "PostgreSQL"
 BARE = """
@@ -122,8 +123,9 @@ class Traffic:
         self.names = [self.random.randbytes(16).hex() for _ in range(SOURCES)]
         self.count = 0
 
-    def make(self, count, has_reports=False):
-        """Returns (topic, user properties, payload) for each PUBLISH."""
+    def make(self, count, has_reports=False, is_quiet=False):
+        """Returns (topic, user properties, payload) for each PUBLISH. A quiet
+        gateway asks for the receipt of each message."""
         made = []
         for left in reversed(range(count)):
             seq, source = divmod(self.count + SOURCES, SOURCES)
@@ -141,6 +143,10 @@ class Traffic:
                 "id": str(uuid.UUID(bytes=self.random.randbytes(16))),
                 "type": "postbag.message", "time": "2026-11-29T21:46:30.125Z",
                 "sequence": f"{name}-{seq:020}"}, "x" * 256))
+            if is_quiet:
+                made.append((f"gw/{name}/receipts/ask", {}, json.dumps(
+                    {"source": f"/gateways/{name}", "stream": name,
+                     "nonce": "n", "floor": seq - 1, "ask": [[seq, seq]]})))
         return made
 
 
@@ -299,7 +305,7 @@ class Handled(Package):
 
 class Released:
     """Makes a worker run the package of an earlier release."""
-    release = RELEASE_060
+    release = RELEASE_070
 
     def prepare(self):
         extract(self.release, self.folder)
@@ -310,11 +316,11 @@ class Handled050(Released, Handled):
     release = RELEASE_050
 
 
-class Handled060(Released, Handled):
+class Handled070(Released, Handled):
     pass
 
 
-class Package060(Released, Package):
+class Package070(Released, Package):
     pass
 
 
@@ -496,19 +502,21 @@ def measure_handler(stack, rounds, size):
 
 
 def measure_release(stack, rounds, size):
-    """As `measure`, for the CPU time of a worker and its PostgreSQL, as a
-    multiple of that with release 0.6.0."""
+    """As `measure`, for the CPU time of a worker, as a multiple of that with
+    release 0.7.0."""
     traffic, targets = Traffic(), []
-    for name, kinds in (("storing", (Package, Package060)),
-                        ("with a handler", (Handled, Handled060))):
+    for name, kinds, is_quiet, most in (
+            ("storing", (Package, Package070), False, 0.4),
+            ("with a question each", (Package, Package070), True, 0.5),
+            ("with a handler", (Handled, Handled070), False, 0.5)):
         workers, costs = [kind(stack) for kind in kinds], []
         for _ in range(rounds):
-            messages = traffic.make(size)
+            messages = traffic.make(size, is_quiet=is_quiet)
             costs.append([each.drain(messages) for each in workers])
-        for row, column in zip((name, "the same in 0.6.0"), zip(*costs)):
+        for row, column in zip((name, "the same in 0.7.0"), zip(*costs)):
             show(row, *column)
-        targets.append((f"{name} / the same in 0.6.0", statistics.median(
-            sum(ours[:2]) / sum(theirs[:2]) for ours, theirs in costs), 1.1))
+        targets.append((f"{name} / the same in 0.7.0", statistics.median(
+            ours[0] / theirs[0] for ours, theirs in costs), most))
         for each in workers:
             each.process.end()
     return targets
@@ -679,7 +687,7 @@ def main():
     parser.add_argument("--messages", type=int, default=10_000,
                         help="per round; a fifth of it with a handler")
     parser.add_argument("--only-release", action="store_true",
-                        help="only compare the worker with release 0.6.0")
+                        help="only compare the worker with release 0.7.0")
     parser.add_argument("--only-handler", action="store_true",
                         help="measure only the worker with a handler")
     parser.add_argument("--only-push", action="store_true",

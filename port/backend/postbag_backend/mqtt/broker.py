@@ -19,7 +19,7 @@ from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
 from ..model import NO_MEMORY, UNREADABLE, Error, Publish, printable
-from . import paho_api, texts
+from . import paho_api, properties, texts
 from .endpoint import Endpoint, is_padded
 from .paho_api import Client, Properties, Reason
 
@@ -121,6 +121,7 @@ class Connection:
 
     def _create_client(self, endpoint: Endpoint) -> None:
         wanted = self._subscription
+        properties.install()
         self._client = paho_api.new_client(
             wanted.client_id, wanted.mqtt5, wanted.shared,
             bool(endpoint.websocket_path))

@@ -43,6 +43,11 @@ def end() -> bool:
     return _packet.has_invalid
 
 
+def is_watched() -> bool:
+    """Whether this thread is between `begin` and `end`."""
+    return _packet.is_watched
+
+
 def escaped(data: bytes) -> str:
     """Spells out what MQTT forbids in a text."""
     return data.decode(errors="backslashreplace").replace("\0", r"\x00")
