@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: MIT
+"""A fleet goes online, builds up a backlog in an outage, and returns."""
+import math
+import random
+import time
+
+import parts
+import rig
+import services
+
+PROBE_S = 0.5  # between two alarms, and between two commands
+SETTLING_S = 15
+FIRST_S = 8
+STUCK_S = 400  # This exceeds the longest wait before a question is repeated.
+
+
+class Outage:
+    """`args` are the flags of the script `run`."""
+
+    def __init__(self, stack, args):
+        self.args, folder = args, services.temporary_folder(stack)
+        broker = (parts.RabbitMQ(str(folder)) if args.rabbitmq else
+                  parts.Mosquitto(folder, args.default_queue, args.mosquitto))
+        stack.callback(broker.clean_up)
+        self.network = parts.Network(broker, args.round_trip_ms)
+        stack.callback(self.network.close)
+        self.server = parts.Server(
+            stack, folder, broker, args.backend, args.rate / args.workers,
+            args.workers > 1 or args.add_worker is not None)
+        options = dict(each.split("=", 1)
+                       for each in ("reconnect_cap_ms=5s", *args.option))
+        old = round(args.old_share * args.relays) if args.old_command else 0
+        self.gateways = [
+            parts.Gateway(stack, folder / f"gw{n}",
+                          args.old_command if n < old else args.command,
+                          self.network, options) for n in range(args.relays)]
+        self.busy = self.gateways[:args.busy]
+        self.readings = len(self.busy) * args.backlog
+        self.probes = 0
+
+    def go_online(self):
+        """Each gateway delivers one message, and gets its receipt."""
+        for _ in range(self.args.workers):
+            self.server.add_worker().wait_err("subscribed")
+        for gateway in self.gateways:
+            gateway.put("hello", [0])
+            gateway.start()
+        self.wait(lambda: self.arrived("hello") >= len(self.gateways),
+                  "each gateway's first message")
+        self.wait(lambda: self.network.received["receipts"]
+                  >= len(self.gateways), "each gateway's first receipt")
+        for gateway in self.gateways:
+            self.wait(lambda: not gateway.status()["unconfirmed"],
+                      f"{gateway.name} has read its receipt")
+
+    def build_backlog(self):
+        self.network.fail()
+        for gateway in self.busy:
+            gateway.put("data", range(self.args.backlog))
+        if self.args.worker_away:
+            self.server.stop_workers()
+        if self.args.reboot:
+            for gateway in self.gateways:
+                gateway.relay.kill()
+                gateway.start()
+
+    def catch_up(self):
+        """Raises alarms and sends commands until all readings are stored."""
+        args, dice = self.args, random.Random(rig.SEED)
+        starts = [args.worker_away] * args.workers if args.worker_away else []
+        starts += [] if args.add_worker is None else [args.add_worker]
+        self.network.recover()
+        self.began = time.time()
+
+        def step():
+            while starts and time.time() > self.began + starts[0]:
+                del starts[0]
+                self.server.add_worker()
+            if not args.no_probes:
+                dice.choice(self.gateways).put("alarm", [time.time()], 2)
+                self.server.send(dice.choice(self.gateways), time.time())
+                self.probes += 1
+            return self.arrived("data") >= self.readings
+        self.wait(step, "all readings", PROBE_S)
+        self.wait(lambda: min(self.arrived("alarm"), self.arrived("res"))
+                  >= self.probes, "all alarms and replies")
+
+    def arrived(self, kind):
+        return self.server.count("arrival WHERE kind = %s", kind)
+
+    def wait(self, condition, what, interval=0.1):
+        def is_met():
+            for worker in self.server.workers:
+                assert worker.is_running(), worker.err()
+            return condition()
+        rig.wait_long(is_met, what, lambda: self.arrived("data"), STUCK_S,
+                      interval)
+
+    def faults(self):
+        """Counts that must be 0."""
+        put = len(self.gateways) + self.readings + 2 * self.probes
+        distinct = self.server.count("(SELECT DISTINCT * FROM arrival) AS a")
+        return {
+            "lost": put - distinct,
+            "applied twice": self.server.count("arrival") - distinct,
+            "dead": self.server.count("postbag_dead") + sum(
+                gateway.status()["dead"] for gateway in self.gateways)}
+
+    def figures(self):
+        sent = self.network.sent
+        times = self.server.column(
+            "SELECT time - %s FROM committed WHERE kind = 'data'", self.began)
+        least_s = self.args.worker_away + self.readings / self.args.rate
+        return {
+            "sends per reading": sent["data"] / self.readings,
+            "questions per reading": sent["receipts"] / self.readings,
+            "MQTT bytes per reading": self.network.bytes / self.readings,
+            f"readings in the first {FIRST_S} s":
+                sum(each < min(times) + FIRST_S for each in times),
+            "seconds to catch up": max(times),
+            "the same / the least possible": max(times) / least_s,
+            **self.delays("alarm", "alarms"), **self.delays("res", "replies")}
+
+    def delays(self, kind, name):
+        """From an alarm's put, or a command's insertion, to the commit."""
+        found = {}
+        for label, share, after_s in (
+                ("median", 0.5, 0), ("worst", 1, 0),
+                (f"95 % after {SETTLING_S} s", 0.95, SETTLING_S)):
+            if delays := self.server.column(
+                    "SELECT time - value FROM committed WHERE kind = %s"
+                    " AND value >= %s ORDER BY 1", kind, self.began + after_s):
+                found[f"seconds for {name}, {label}"] = delays[
+                    math.ceil(share * len(delays)) - 1]
+        return found
