@@ -212,6 +212,7 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     slot->is_held = message->is_held;
     slot->is_resend = message->is_resend;
     slot->needs_receipt = message->needs_receipt;
+    slot->key = message->key;
     slot->bytes = message->bytes;
     slot->packet = message->packet;
     slot->topic = message->topic;

@@ -55,6 +55,7 @@ struct slot postbag__transmit_slot(
         .waited_ms = postbag__row_waited_ms(row, now),
         .bytes = postbag__row_bytes(row),
         .topic = postbag__outbox_hash(row->topic),
+        .key = row->key == NULL ? 0 : postbag__outbox_hash(row->key),
         .is_retained = row->retain != 0,
         .needs_receipt = (uint8_t)sender_needs_receipt(x->ctx, row)};
 }

@@ -30,6 +30,7 @@ struct slot {
     uint32_t flight;
     uint32_t generation;
     uint32_t topic; /* hash of the topic */
+    uint32_t key;   /* hash of the key, or 0 */
     /* For a batch, the number of rows in addition to the first row (`seq`). */
     uint16_t more;
     uint8_t used;

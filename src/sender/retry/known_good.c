@@ -9,13 +9,18 @@
  *   next, and is itself to blame if it fails again.
  * - If the broker refuses it, the topic is at fault, and its messages wait.
  *
- * There may be no such message, because it is purged or the key has none.  The
+ * This is the last resort.  A message whose PUBACK was lost looks refused, although
+ * subscribers have it, and the repeat would then take them back to an old value.  So
+ * the refused message itself is tried first.
+ *
+ * There may be nothing to repeat, because it is purged or the key has none.  The
  * relay then goes on without this evidence.
  */
 #include "sender/retry/retry.h"
 
 #include <string.h>
 
+#include "base/lesser.h"
 #include "outbox/outbox_store.h"
 #include "schema/fragments.h"
 
@@ -25,29 +30,69 @@ enum {
     MAX_BYTES = 8192,
     /* If this many messages in a row are bad, the source is probably broken.  Each
      * costs several connections, so the rest then wait for an operator. */
-    MAX_SENDS = 12
+    MAX_SENDS = 12,
+    /* A held row is tried this often before the repeat.  It gets the most tries if
+     * nothing waits for it, or if the link keeps losing good messages. */
+    FEWEST_TRIES = 2,
+    MOST_TRIES = 12,
+    DOUBT_PER_TRY = 8,
+    DOUBT_PER_LOSS = 3 * DOUBT_PER_TRY,
+    MOST_DOUBT = (MOST_TRIES - FEWEST_TRIES) * DOUBT_PER_TRY
 };
 
-/* Sets *out to the newest row of the log that precedes `row` in its key and is not
- * held.  Returns 1 if that row was delivered on the same topic, 0 if not, or an
- * error. */
-static int find(struct retry *r, const struct row *row, int64_t *out)
+/* ---- which message ---- */
+
+/* SQL: the held rows that wait behind the row ?2, with the key ?3 in the lane ?4. */
+#define HELD_BEHIND \
+    " FROM outbox_held WHERE dest = ?1 AND key = ?3 AND priority = ?4" \
+    " AND state <> 'dead' AND seq > ?2"
+
+/* Sets *seq to the newest row of the log with row's key that may have been
+ * delivered, in any lane.  That row is newer than `row` if `row` was requeued.  Sets
+ * *is_good if it surely was delivered, and is small.  Returns 1, 0 or an error.
+ *
+ * The search goes back from each cursor.  In row's lane, it can start at a row that
+ * waits behind `row` and was never sent. */
+static int find(
+    struct retry *r, const struct row *row, int64_t *seq, int64_t *is_good)
 {
+    /* clang-format off */
     return SQL_FIND(r->ctx->db,
-        "SELECT seq FROM (SELECT * FROM outbox o WHERE seq < ?2 AND seq >= ?2 "
-        "- ?6"
-        "  AND key = ?3 AND priority = ?4 AND ifnull(dest, ?1) = ?1"
-        "  AND NOT EXISTS (SELECT 1 FROM outbox_held h"
-        "   WHERE h.dest = ?1 AND h.seq = o.seq) ORDER BY seq DESC LIMIT 1) o"
-        " WHERE topic = ?5 AND length(CAST(payload AS BLOB)) <= ?7"
+        "SELECT seq, length(CAST(payload AS BLOB)) <= ?6"
+        " AND (seq < ?2 OR seq > ?2 AND coalesce ISNULL)"
         " AND seq >= (SELECT first_seq FROM outbox_dest WHERE name = ?1)"
-        " AND seq <= (SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane "
-        "= ?4)"
-        " AND NOT EXISTS (SELECT 1 FROM outbox_lost l"
-        "  WHERE l.dest = ?1 AND " POSTBAG__LOST_COVERS_ROW ")",
+        " AND NOT EXISTS (SELECT 1 FROM outbox_held"
+        "  WHERE dest = ?1 AND seq = o.seq UNION ALL SELECT 1 FROM outbox_lost l"
+        "  WHERE l.dest = ?1 AND " POSTBAG__LOST_COVERS_ROW ")"
+        " FROM outbox o WHERE seq = (SELECT max((SELECT seq FROM outbox o"
+        "  WHERE seq BETWEEN max(top - 4 * ?5, ?2 - ?5) AND top"
+        "  AND key = ?3 AND priority = lane AND ifnull(dest, ?1) = ?1"
+        "  AND NOT EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1"
+        "   AND seq = o.seq AND NOT replay UNION ALL SELECT 1 FROM outbox_lost l"
+        "   WHERE o.seq > ?2 AND l.dest = ?1 AND " POSTBAG__LOST_NAMES_ROW ")"
+        "  ORDER BY seq DESC))"
+        " FROM (SELECT lane, min(acked, ifnull((SELECT seq" HELD_BEHIND
+        "  AND lane = ?4 AND error ISNULL AND NOT replay ORDER BY seq), acked))"
+        "  AS top FROM outbox_cursor WHERE dest = ?1))",
         SQL_TEXT(r->ctx->dest.name), SQL_INT(row->seq), SQL_TEXT(row->key),
-        SQL_INT(row->priority), SQL_TEXT(row->topic), SQL_INT(SEARCH_ROWS),
-        SQL_INT(MAX_BYTES), SQL_TO(out));
+        SQL_INT(row->priority), SQL_INT(SEARCH_ROWS), SQL_INT(MAX_BYTES),
+        SQL_TO(seq), SQL_TO(is_good));
+    /* clang-format on */
+}
+
+/* Returns 1 if a row with this key was sent, but its cursor has not passed it. */
+static int is_sent_above_cursor(struct retry *r, uint32_t key)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        for (uint32_t k = 0; k < r->cursor->lanes[i].count; k++) {
+            const struct entry *e = postbag__lane_at(&r->cursor->lanes[i], k);
+
+            if (e->key == key && (e->state == ENTRY_FLYING ||
+                                     (e->state == ENTRY_SETTLED &&
+                                         e->outcome == OUTCOME_DELIVERED)))
+                return 1;
+        }
+    return 0;
 }
 
 /* Makes r->known_good.row the message to send for `row`.  Returns 1 if there is one,
@@ -55,27 +100,36 @@ static int find(struct retry *r, const struct row *row, int64_t *out)
 static int choose(struct retry *r, const struct row *row)
 {
     struct known_good *g = &r->known_good;
+    uint32_t key = postbag__outbox_hash(row->key);
     int64_t seq = 0;
+    int64_t is_good = 0;
     /* The search trusts only the saved cursor and the recorded losses. */
     int found = postbag__cursor_save(r->cursor, 0, 1);
 
     if (found == POSTBAG_OK)
-        found = find(r, row, &seq);
+        found = find(r, row, &seq, &is_good);
     if (found < 0)
         return found;
-    if (found == 1 && seq != g->row.seq) {
+    if (found == 1 && (seq > g->row.seq || key != g->key)) {
+        if (!is_good)
+            return 0;
         g->sends = 0;
-        g->topic = postbag__outbox_hash(row->topic);
+        g->key = key;
         if (postbag__outbox_fetch(&r->ctx->dest, seq, &g->arena, &g->row) !=
             POSTBAG_OK)
             g->row.seq = 0;
+        else
+            g->topic = postbag__outbox_hash(g->row.topic);
         g->row.retain = 0;
     }
-    return g->row.seq != 0 && g->row.seq < row->seq && g->sends < MAX_SENDS &&
-           g->row.priority == row->priority &&
+    /* A lower lane may be paused. */
+    return g->row.seq != 0 && g->row.seq != row->seq && g->sends < MAX_SENDS &&
+           g->row.priority >= row->priority &&
            strcmp(g->row.topic, row->topic) == 0 &&
-           strcmp(g->row.key, row->key) == 0;
+           strcmp(g->row.key, row->key) == 0 && !is_sent_above_cursor(r, key);
 }
+
+/* ---- when ---- */
 
 static int is_needed(struct retry *r, int lane, const struct row *row,
     const struct held_info *held)
@@ -93,6 +147,39 @@ static int is_needed(struct retry *r, int lane, const struct row *row,
                (held->is_parked && !r->probe.rounds[lane].is_sweep));
 }
 
+/* Returns 1 if other messages wait for the held row, 0 if not, or an error. */
+static int blocks_others(struct retry *r, const struct row *row)
+{
+    if (r->held->limit.is_reached)
+        return 1;
+    return SQL_FIND(r->ctx->db,
+        "SELECT 1" HELD_BEHIND " UNION ALL SELECT 1 FROM outbox"
+        " WHERE seq > ?5 AND seq <= ?5 + ?6 AND key = ?3 AND priority = ?4",
+        SQL_TEXT(r->ctx->dest.name), SQL_INT(row->seq), SQL_TEXT(row->key),
+        SQL_INT(row->priority),
+        SQL_INT(greater(row->seq, r->cursor->lanes[row->priority].acked)),
+        SQL_INT(SEARCH_ROWS));
+}
+
+/* Counts a turn of the held row.  Returns 1 if the row has had all its tries, 0 if
+ * not, or an error. */
+static int count_try(struct retry *r, const struct row *row)
+{
+    struct known_good *g = &r->known_good;
+    struct tries *tries = &g->tries[(uint64_t)row->seq % TRIED_ROWS];
+    struct held_info owner;
+    int found = postbag__held_info(&r->ctx->dest, tries->seq, &owner);
+
+    if (found < 0)
+        return found;
+    /* Two waiting rows share an entry, or each would reset the other's count. */
+    if (!owner.is_live)
+        *tries = (struct tries){.seq = row->seq};
+    if (++tries->count <= FEWEST_TRIES + g->link_doubt / DOUBT_PER_TRY)
+        return 0;
+    return tries->count > MOST_TRIES ? 1 : blocks_others(r, row);
+}
+
 /* The relay forgets when it first saw a row once that row is delivered.  So a row
  * with a TTL but no usable timestamp may have any age. */
 static int may_have_expired(
@@ -107,13 +194,19 @@ int postbag__known_good_send(struct retry *r, const struct turn *t,
     const struct row *row, const struct held_info *held)
 {
     struct known_good *g = &r->known_good;
+    /* Take the copy before the tries, during which it may be purged. */
     int found = is_needed(r, t->lane, row, held) ? choose(r, row) : 0;
+    const struct turn own = {.lane = g->row.priority, .now_us = t->now_us};
 
+    if (found == 1) {
+        found = count_try(r, row);
+        g->trial_seq = found == 0 && !held->is_parked ? row->seq : 0;
+    }
     /* Damage must not keep `row` itself from being sent. */
     if (found < 0 && found != POSTBAG_ECORRUPT)
         return found;
     if (found != 1 || may_have_expired(r, &g->row, t->now_us) ||
-        postbag__transmit_row(r->transmit, t, &g->row, 0, 0) != POSTBAG_OK)
+        postbag__transmit_row(r->transmit, &own, &g->row, 0, 0) != POSTBAG_OK)
         return ATTEMPT_PROCEED;
     g->for_seq = row->seq;
     g->sends++;
@@ -125,20 +218,40 @@ void postbag__known_good_note_answer(
 {
     struct known_good *g = &r->known_good;
 
+    if (is_accepted)
+        g->link_doubt = slot->seq == g->lost_seq
+                            ? lesser(g->link_doubt + DOUBT_PER_LOSS, MOST_DOUBT)
+                            : greater(g->link_doubt - 1, 0);
     if (g->for_seq != 0 && slot->seq == g->row.seq && !slot->is_held) {
         postbag__probe_note_known_good(
             r, g->topic, is_accepted ? g->for_seq : 0);
         g->for_seq = 0;
-    } else if (g->for_seq == 0 && is_accepted && slot->topic == g->topic) {
-        g->row.seq = 0; /* the copy may no longer be its key's last message */
+    } else if (is_accepted &&
+               (slot->key == g->key ||
+                   (slot->more != 0 && slot->topic == g->topic))) {
+        /* The copy may no longer be its key's last message. */
+        g->row.seq = g->for_seq = 0;
     }
 }
 
-void postbag__known_good_link_ended(struct retry *r, enum suspicion_end end)
+int postbag__known_good_link_ended(struct retry *r, enum suspicion_end end)
 {
     struct known_good *g = &r->known_good;
+    int may_be_refusal = end != SUSPICION_NO_ROWS && !r->ctx->link->is_outage;
+    /* On a connection that works, only a hang-up on a small message may be its
+     * topic's fault.  Any other failure can be judged without a repeat. */
+    int is_unclear =
+        !r->poison.suspicion.was_acked ||
+        (end == SUSPICION_HANG_UP && r->poison.oldest.bytes <= MAX_BYTES);
+    int was_trial = 0;
 
-    if (g->for_seq != 0 && end != SUSPICION_NO_ROWS && !r->ctx->link->is_outage)
+    if (r->poison.suspicion.lost == 1) {
+        g->lost_seq = r->poison.oldest.seq;
+        was_trial = may_be_refusal && is_unclear && g->lost_seq == g->trial_seq;
+    }
+    if (g->for_seq != 0 && may_be_refusal)
         postbag__probe_note_known_good(r, g->topic, 0);
-    g->for_seq = 0;
+    g->for_seq = g->trial_seq = 0;
+    return was_trial ? (int)g->tries[(uint64_t)g->lost_seq % TRIED_ROWS].count
+                     : 0;
 }

@@ -9,7 +9,7 @@
 #include "sender/retry/suspicion.h"
 #include "sender/transmit.h"
 
-enum { KNOWN_TOPICS = 128 };
+enum { KNOWN_TOPICS = 128, TRIED_ROWS = 32 };
 
 struct topic {
     /* The highest seq that the broker has accepted on this topic.  It is 0 if there
@@ -190,8 +190,19 @@ struct known_good {
     /* While the copy is in flight, the seq of the refused message that it was sent
      * for.  Otherwise 0. */
     int64_t for_seq;
-    uint32_t topic; /* the hash of the copy's topic */
+    uint32_t topic, key; /* the hashes of the copy's topic and key */
     uint32_t sends;
+    /* How often a held row has been tried, at the index seq % TRIED_ROWS. */
+    struct tries {
+        int64_t seq, count;
+    } tries[TRIED_ROWS];
+    int64_t
+        trial_seq; /* a suspect that is tried on this connection, before a repeat */
+    int64_t
+        lost_seq; /* the last row that was alone in flight at a disconnect */
+    /* This rises when such a row turns out to be good, so that the link was at
+     * fault.  It falls by 1 with every other accepted message. */
+    int64_t link_doubt;
 };
 
 struct retry {
@@ -312,7 +323,9 @@ POSTBAG_CHECK int postbag__known_good_send(struct retry *r,
 /* Call for each answer of the broker, after probe.c has recorded it. */
 void postbag__known_good_note_answer(
     struct retry *r, const struct slot *slot, int is_accepted);
-void postbag__known_good_link_ended(struct retry *r, enum suspicion_end end);
+/* If the connection ended on a suspect whose topic is yet to be tested, returns the
+ * number of its tries.  The suspect must not be judged then.  Otherwise returns 0. */
+int postbag__known_good_link_ended(struct retry *r, enum suspicion_end end);
 
 /* ---- poison.c ---- */
 

@@ -249,13 +249,20 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
         (p->suspicion.lost > 0 || postbag__hang_up_follows_denial(r)) &&
         !r->ctx->link->is_outage &&
         (end == SUSPICION_HANG_UP || end == SUSPICION_BLAME);
+    int tries = postbag__known_good_link_ended(r, end);
     int refused;
     int err;
 
     postbag__marks_note_disconnect(&r->cursor->marks);
-    postbag__known_good_link_ended(r, end);
-    refused = postbag__hang_up_is_refusal(r, end);
-    err = apply_verdict(r, refused || p->lost_other ? SUSPICION_NO_ROWS : end);
+    refused = tries > 0 ? 0 : postbag__hang_up_is_refusal(r, end);
+    err = apply_verdict(
+        r, refused || tries > 0 || p->lost_other ? SUSPICION_NO_ROWS : end);
+    if (err == POSTBAG_OK && tries > 0) {
+        const struct due again = postbag__held_queue_backoff(r->held, tries);
+
+        err = ease_link(r, postbag__held_queue_reschedule(r->held,
+                               p->oldest.seq, &again, NULL, ATTEMPTS_KEEP));
+    }
     if (refused == 1 || may_be_message)
         reconnect_sooner(r, refused == 1, age_us);
     p->deferrals += (uint32_t)p->has_deferred;

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that the relay repeats a delivered message only as a last resort, and never
+ * after a newer one of its key. */
+#include "acl_broker.h"
+
+#define READING "'gw/t', 'k', 0"
+
+static int breaks;
+
+static int breaks_after_the_second(long long seq)
+{
+    return seq == 2 && breaks-- > 0;
+}
+
+static int breaks_two_times_in_five(long long seq)
+{
+    static uint32_t bits = 1;
+
+    (void)seq;
+    bits = bits * 1664525 + 1013904223;
+    return (bits >> 16) % 5 < 2;
+}
+
+static void deliver_in_order(struct bench *b, int count)
+{
+    relay_open(&b->r);
+    put(b, count, READING);
+    for (int i = 0; i < 100 && total(b, "delivered") < count; i++)
+        run_seconds(b, 300);
+    assert_int_equal(broker.stale, 0);
+    assert_int_equal(total(b, "delivered"), count);
+}
+
+CASE(test_door_opens_once_although_the_link_breaks_ten_times)
+{
+    breaks = 10;
+    broker.loses_puback = breaks_after_the_second;
+    deliver_in_order(b, 2);
+}
+
+CASE(test_suspect_is_tried_first_although_its_key_waits)
+{
+    breaks = 4;
+    broker.loses_puback = breaks_after_the_second;
+    deliver_in_order(b, 5);
+}
+
+CASE(test_no_reading_goes_backwards_on_a_link_that_breaks_at_random)
+{
+    broker.loses_puback = breaks_two_times_in_five;
+    deliver_in_order(b, 400);
+}
+
+CASE(test_nothing_is_repeated_if_the_acl_is_corrected_during_a_restart)
+{
+    deliver_in_order(b, 3);
+    broker.denied = "gw/t";
+    put(b, 3, READING);
+    run_seconds(b, 60);
+    relay_close(&b->r);
+    reinit(b);
+    relay_open(&b->r);
+    assert_all_arrive(b);
+    assert_int_equal(broker.repeats, 0);
+}
+
+static void let_the_fifth_die(struct bench *b, int count, const char *values)
+{
+    broker.poison = 5;
+    relay_open(&b->r);
+    put(b, count, values);
+    run_seconds(b, 120);
+    assert_int_equal(total(b, "dead_rows"), 1);
+    assert_int_equal(broker.accepted, count - 1);
+}
+
+static void requeue(struct bench *b)
+{
+    sql_run(b->w.t.app, "UPDATE outbox_held SET state = 'retry', attempts = 0,"
+                        " due_boot = NULL, due_ms = NULL, dead_ms = NULL");
+    run_seconds(b, 60);
+}
+
+CASE(test_readings_pass_a_requeued_bad_one_and_no_old_one_follows_them)
+{
+    let_the_fifth_die(b, 50, READING);
+    requeue(b);
+    assert_int_equal(broker.stale, 0);
+    put(b, 2, READING);
+    run_seconds(b, 900);
+    assert_int_equal(broker.stale, 0);
+    assert_int_equal(broker.accepted, 51);
+}
+
+CASE(test_no_repeat_follows_a_purged_message_of_the_key_on_another_topic)
+{
+    let_the_fifth_die(b, 6, "iif(i > 5, 'gw/u', 'gw/t'), 'k', 0");
+    put(b, 600, "'other', NULL, 0");
+    run_seconds(b, 60);
+    assert_true(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox") > 6);
+    requeue(b);
+    run_seconds(b, 3600);
+    assert_int_equal(broker.stale, 0);
+}
+
+CASE(test_no_repeat_follows_a_newer_message_of_the_key_with_another_priority)
+{
+    deliver_in_order(b, 3);
+    put(b, 1, "'gw/t', 'k', 2");
+    run_seconds(b, 10);
+    broker.poison = 5;
+    put(b, 3, READING);
+    run_seconds(b, 120);
+    assert_int_equal(broker.stale, 0);
+    assert_int_equal(broker.accepted, 6);
+}
+
+CASE(test_bad_message_that_blocks_nothing_is_dead_in_the_end)
+{
+    broker.poison = 2;
+    relay_open(&b->r);
+    put(b, 2, READING);
+    run_seconds(b, 3600);
+    assert_int_equal(total(b, "dead_rows"), 1);
+}
+
+int main(void)
+{
+    return run_cases();
+}
