@@ -23,6 +23,13 @@ foreach(name command worker)
   postbag_add_process_test(backend_${name}_paho2
     ${CMAKE_CURRENT_SOURCE_DIR}/with_paho2.py ${test}_${name}.py Short)
 endforeach()
+postbag_add_process_test(backend_properties ${test}_properties.py)
+postbag_add_process_test(backend_properties_paho2
+  ${CMAKE_CURRENT_SOURCE_DIR}/with_paho2.py ${test}_properties.py)
+# This backlog would overflow mosquitto's default queue.
+postbag_add_process_test(backend_outage ${CMAKE_CURRENT_SOURCE_DIR}/with_paho2.py
+  ${PROJECT_SOURCE_DIR}/tests/bench/fleet/run --relays 20 --backlog 200 --rate 500
+  --option start_jitter_ms=1 --most-sends 1.1)
 postbag_add_process_test(backend_limits ${test}_limits.py Decoding Sqlite Short)
 postbag_add_process_test(backend_limits_long ${test}_limits.py Postgresql Long)
 postbag_label(prove backend_limits_long)
