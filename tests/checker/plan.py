@@ -116,6 +116,8 @@ class Plan:
             self.card = None
         self.has_worker = ("receipt_topic" in self.options
                            and random.Random(f"{seed}/server").random() < .5)
+        # Whether the run starts with the keep_s of `setup --remote`.
+        self.is_remote = "receipt_topic" in self.options and seed % 2 == 0
 
     def _draw_acl(self, rng):
         """Decides whether the run imitates a wrong ACL, and in which way.  It
