@@ -5,7 +5,7 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0)
+set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0)
 set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
 # The firmware of a release, built with the headers of a release or "current".
@@ -21,7 +21,8 @@ function(compat_firmware release headers)
   if(release VERSION_GREATER_EQUAL 0.4.0)
     target_link_libraries(${name} PRIVATE postbag_paho) # for app.h
   endif()
-  target_link_libraries(${name} PRIVATE postbag_linux postbag postbag_build)
+  target_link_libraries(${name} PRIVATE postbag_linux postbag postbag_build
+    Threads::Threads)
   set_target_properties(${name} PROPERTIES OUTPUT_NAME firmware_${headers}
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${release})
   add_dependencies(compat_firmware ${name})
@@ -64,10 +65,13 @@ postbag_label(slow_asan compat_firmware)
 if(NOT POSTBAG_SANITIZE)
   compat_test(backend)
   # compat_backend leaves these classes out, to keep CI short.
-  compat_test_of(backend backend_postgresql Postgresql Postgresql050
-    Postgresql060)
+  compat_test_of(backend backend_postgresql Postgresql040 Postgresql050
+    Postgresql060 Postgresql070)
   postbag_label(prove compat_backend_postgresql)
   compat_test(layout)
+  if(POSTBAG_INSTALL)
+    compat_test(starter)
+  endif()
   # It shares the Node driver that the clients' own tests compile.
   compat_test(clients)
   set_property(TEST compat_clients APPEND PROPERTY ENVIRONMENT

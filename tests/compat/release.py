@@ -15,6 +15,7 @@ To freeze a release, that is, to save its files for these tests:
    - The folder `client`, with its clients and a program for each.
    - The folder `backend`, as test_backend.py describes.
    - The files that `postbag setup` writes, as test_setup.py describes.
+   - starter.tar.gz, with boards/starter.
 2. Add the release to the tests:
    - Name it in CMakeLists.txt, test_firmware.py and test_headers.py.
    - Add its commit to released.py.

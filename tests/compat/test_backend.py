@@ -15,9 +15,14 @@ Since 0.5.0, the database also has the consumer "audit" with a killed worker,
 dead letters, a key's version and the postponed message "later".  The command
 "versioned" waits for gw5, and in 0.5.0, gw4 has a gap.
 
-Since 0.6.0, it also has a push queue with three messages, a killed pusher and
+In 0.6.0, it also has a push queue with three messages, a killed pusher and
 the dead letter "unwanted".  The gateway gw6 has refused one of its settings,
 and is away.  A document with two later changes waits for it.
+
+The databases of 0.7.0 have other contents. The back end was restored from a
+backup, and gw1 was killed while it resent its 30 readings. It has answered
+`inspect`, `resend '*'` and the broadcast "all", and `dismiss` waits for it.
+The gateway gw2 is away, so its resend and its copy of the broadcast wait.
 """
 import contextlib
 import functools
@@ -78,7 +83,10 @@ class Endpoint(http.server.BaseHTTPRequestHandler):
 class Flags(unittest.TestCase):
     POSITIONAL = {"run": "URL", "send": "gw1 echo", "dead": "list",
                   "forget": "gw1", "retire": "audit", "push": "URL",
-                  "set": "gw1 label 1", "unset": "gw1 label"}
+                  "set": "gw1 label 1", "unset": "gw1 label",
+                  "cancel": "gw1", "resend": "gw1", "inspect": "gw1",
+                  "requeue": "gw1", "dismiss": "gw1", "messages": "gw1",
+                  "discard": "gw1 0190a1b2-0000-7000-8000-00000000000a"}
 
     def parse(self, *words, env=()):
         """Returns the parsed arguments, or None if they are refused."""
@@ -115,7 +123,6 @@ class Tests:
     the stem of the released files, and `DEFINITIONS`, a query for the table
     definitions. Its `load` opens a copy of the released database, and its
     `empty` switches to an empty database."""
-    version = "0.4.0"
 
     def setUp(self):
         super().setUp()
@@ -169,10 +176,83 @@ class Tests:
     def create_tables(self):
         self.output("init")
 
+    def roll_back(self):
+        """Makes later workers and verbs those of the release."""
+        try:
+            source = released.source(self.version)
+        except SystemExit:
+            self.skipTest("the release is not in the git history")
+        self.env["PYTHONPATH"] = str(source / "port/backend")
+
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(
             word for pair in json.loads(attributes).items()
             for word in ("-D", "publish", "user-property", *pair)))
+
+    def test_current_schema_keeps_every_table_definition_of_the_release(self):
+        frozen = self.rows(self.DEFINITIONS)
+        self.assertTrue(frozen)
+        self.output("init")
+        upgraded = self.rows(self.DEFINITIONS)
+        self.assertLessEqual(set(frozen), set(upgraded))
+        self.empty()
+        self.create_tables()
+        self.assertCountEqual(
+            self.rows(self.DEFINITIONS), upgraded,
+            "changed tables need a new version and a migration")
+
+    def test_released_json_keys_and_metrics_are_still_printed(self):
+        lists = test_cli.groups("backend/json-keys.txt", self.version)
+        for line, keys in lists.items():
+            self.assert_kept(keys,
+                             test_cli.json_keys(json.loads(self.output(line))))
+        self.assert_kept(self.lines("metrics.txt"),
+                         test_cli.metrics(self.output("metrics")))
+
+
+class Sqlite:
+    name = "sqlite"
+    DEFINITIONS = "SELECT sql FROM sqlite_schema WHERE name GLOB 'postbag_*'"
+
+    def empty(self):
+        self.env["POSTBAG_BACKEND_DB"] = self.place = self.place + ".new"
+
+    def load(self):
+        self.place = str(shutil.copyfile(self.frozen / "sqlite.db",
+                                         Path(self.folder, "backend.db")))
+
+    def connect(self):
+        return sqlite3.connect(self.place)
+
+    def test_released_exit_codes_are_unchanged(self):
+        for item in self.lines("exit-codes.txt"):
+            code, line = item.split(" ", 1)
+            done = self.call(line)
+            self.assertEqual(done.returncode, int(code), line + done.stderr)
+
+
+class Postgresql:
+    name = "postgresql"
+    DEFINITIONS = """
+    SELECT concat_ws(' ', table_name, column_name, data_type, is_nullable,
+      is_identity, column_default) FROM information_schema.columns
+    WHERE table_name LIKE 'postbag%' UNION ALL
+    SELECT indexdef FROM pg_indexes WHERE tablename LIKE 'postbag%'"""
+
+    def empty(self):
+        self.place = backend.empty_postgresql().url()
+
+    def load(self):
+        self.empty()
+        backend.postgresql().sql(
+            (self.frozen / "postgresql.sql").read_text("utf-8"))
+
+    def connect(self):
+        return psycopg.connect(self.place)
+
+
+class Tests040(Tests):
+    version = "0.4.0"
 
     def test_gateway_and_worker_finish_pending_work_after_an_upgrade(self):
         before = self.rows(MESSAGES)
@@ -224,69 +304,16 @@ class Tests:
         self.assertEqual(self.rows("SELECT topic FROM postbag_dead"),
                          [("gw/gw2/malformed",)])
 
-    def test_current_schema_keeps_every_table_definition_of_the_release(self):
-        frozen = self.rows(self.DEFINITIONS)
-        self.assertTrue(frozen)
-        self.output("init")
-        upgraded = self.rows(self.DEFINITIONS)
-        self.assertLessEqual(set(frozen), set(upgraded))
-        self.empty()
-        self.create_tables()
-        self.assertCountEqual(
-            self.rows(self.DEFINITIONS), upgraded,
-            "changed tables need a new version and a migration")
 
-    def test_released_json_keys_and_metrics_are_still_printed(self):
-        lists = test_cli.groups("backend/json-keys.txt", self.version)
-        for line, keys in lists.items():
-            self.assert_kept(keys,
-                             test_cli.json_keys(json.loads(self.output(line))))
-        self.assert_kept(self.lines("metrics.txt"),
-                         test_cli.metrics(self.output("metrics")))
+class Sqlite040(Tests040, Sqlite, test_cli.Case):
+    pass
 
 
-class Sqlite(Tests, test_cli.Case):
-    name = "sqlite"
-    DEFINITIONS = "SELECT sql FROM sqlite_schema WHERE name GLOB 'postbag_*'"
-
-    def empty(self):
-        self.env["POSTBAG_BACKEND_DB"] = self.place = self.place + ".new"
-
-    def load(self):
-        self.place = str(shutil.copyfile(self.frozen / "sqlite.db",
-                                         Path(self.folder, "backend.db")))
-
-    def connect(self):
-        return sqlite3.connect(self.place)
-
-    def test_released_exit_codes_are_unchanged(self):
-        for item in self.lines("exit-codes.txt"):
-            code, line = item.split(" ", 1)
-            done = self.call(line)
-            self.assertEqual(done.returncode, int(code), line + done.stderr)
+class Postgresql040(Tests040, Postgresql, test_cli.Case):
+    pass
 
 
-class Postgresql(Tests, test_cli.Case):
-    name = "postgresql"
-    DEFINITIONS = """
-    SELECT concat_ws(' ', table_name, column_name, data_type, is_nullable,
-      is_identity, column_default) FROM information_schema.columns
-    WHERE table_name LIKE 'postbag%' UNION ALL
-    SELECT indexdef FROM pg_indexes WHERE tablename LIKE 'postbag%'"""
-
-    def empty(self):
-        self.place = backend.empty_postgresql().url()
-
-    def load(self):
-        self.empty()
-        backend.postgresql().sql(
-            (self.frozen / "postgresql.sql").read_text("utf-8"))
-
-    def connect(self):
-        return psycopg.connect(self.place)
-
-
-class Tests050(Tests):
+class Tests050(Tests040):
     version = "0.5.0"
 
     def start_other_consumers(self):
@@ -334,11 +361,11 @@ class Tests050(Tests):
                          test_cli.metrics(get(port, "/metrics")[1]))
 
 
-class Sqlite050(Tests050, Sqlite):
+class Sqlite050(Tests050, Sqlite, test_cli.Case):
     pass
 
 
-class Postgresql050(Tests050, Postgresql):
+class Postgresql050(Tests050, Postgresql, test_cli.Case):
     pass
 
 
@@ -406,11 +433,7 @@ class Tests060(Tests050):
         self.store("before the rollback")
         self.assertEqual(worker.end(), 0, worker.err())
         self.output("set * interval_s 900")
-        try:
-            source = released.source(self.version)
-        except SystemExit:
-            self.skipTest("the release is not in the git history")
-        self.env["PYTHONPATH"] = str(source / "port/backend")
+        self.roll_back()
         self.start_worker()
         self.store("after the rollback")
         self.assert_pushes(["before the rollback", "after the rollback"])
@@ -418,15 +441,77 @@ class Tests060(Tests050):
             {"colour": "red", "interval_s": 900, "label": None})
 
 
-class Sqlite060(Tests060, Sqlite):
+class Sqlite060(Tests060, Sqlite, test_cli.Case):
     pass
 
 
-class Postgresql060(Tests060, Postgresql):
+class Postgresql060(Tests060, Postgresql, test_cli.Case):
     pass
 
 
-load_tests = released.only_in_proof(Postgresql, Postgresql050, Postgresql060)
+class Tests070(Tests):
+    version = "0.7.0"
+
+    def start_gateway(self, name):
+        options = {**GATEWAY, "keep_s": "2d", "sections": GATEWAY["sections"]
+                   + "\n[consumer postbag]\nfilter = gw/gw1/postbag/do/+"}
+        return self.relay(self.mosquitto.uri(), **{
+            key: str(value).replace("gw1", name)
+            for key, value in options.items()})
+
+    def readings(self):
+        return [int(payload) for topic, _, payload in self.rows(MESSAGES)
+                if topic == "gw/gw1/t"]
+
+    def wait_answers(self, line, count):
+        rig.wait_for(lambda: count * ["answered"] == [
+            row["state"] for row in json.loads(self.output(line + " -ojson"))
+        ], line, interval=.1)
+
+    def test_resend_and_broadcast_survive_an_upgrade_and_a_rollback(self):
+        self.assertLess(len(self.readings()), 30)
+        worker = self.start_worker()
+        shutil.copyfile(self.frozen / f"{self.name}-gateway.db", self.db_path)
+        self.pass_for_original()
+        relay = self.start_gateway("gw1")
+        rig.wait_for(lambda: len(self.readings()) >= 30 and not json.loads(
+            self.ok("status", "-o", "json"))["destinations"][0]["unconfirmed"],
+            "the resend ends", interval=.05)
+        self.wait_answers("requests gw1", 3)
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.assertCountEqual(self.readings(), range(30))
+        self.verify()
+
+        self.output("send * valve -m open --id all --yes")
+        self.assertEqual(self.call("inspect gw2 --timeout 0.01").returncode, 6)
+        self.assertEqual(worker.end(), 0, worker.err())
+        self.roll_back()
+        self.finish_gw2(requests=2)
+
+    def finish_gw2(self, requests):
+        self.start_worker()
+        self.new_path()
+        self.ok("init")
+        self.start_gateway("gw2")
+        self.wait_answers("requests gw2", requests)
+        self.wait_answers("commands --id all", 2)
+
+    def test_returning_gateway_gets_its_request_and_the_broadcast(self):
+        self.finish_gw2(requests=1)
+
+
+class Sqlite070(Tests070, Sqlite, test_cli.Case):
+    def test_released_unit_test_of_a_handler_passes(self):
+        subprocess.run([sys.executable, "-B", self.frozen / "handler.py"],
+                       env={**os.environ, **self.env}, check=True)
+
+
+class Postgresql070(Tests070, Postgresql, test_cli.Case):
+    pass
+
+
+load_tests = released.only_in_proof(Postgresql040, Postgresql050,
+                                    Postgresql060, Postgresql070)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

@@ -76,6 +76,11 @@ The sample databases are listed below, under the release that wrote them.
   setup-060.db    like setup.db, and used with setup-060.ini
   renamed.db      outbox_name has the client id gw and the earlier one, bench;
                   a rejection with a reason waits in inbox_reply
+0.7.0:
+  resend.db       its relay was killed in the middle of a resend; a rejection's
+                  reply in inbox_dead_reply
+  starter.db      made by the starter, with setup-remote.ini; an open valve, a
+                  setting, a raised alarm, and kept and pending messages
 
 wire.json has the messages that the released relay sent from each database,
 with receipts off.
@@ -106,7 +111,7 @@ ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # A relay creates these tables and indexes only when it first needs them, so a
 # new database lacks them.
 ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
-             "outbox_detach", "outbox_discard"}
+             "outbox_detach", "outbox_discard", "inbox_dead_reply"}
 # With overflow = drop_oldest, these triggers had different SQL before 0.4.0.
 # Today's relay replaces the old triggers, so the schema test does not compare
 # their SQL with today's.

@@ -47,6 +47,11 @@ discarded 0
 """, "0.6.0": """\
 reply pong
 reason unknown command
+""", "0.7.0": """\
+reply {"litres":2}
+requeued 0
+shared 20
+answered 1 dead_requests 0
 """}
 
 

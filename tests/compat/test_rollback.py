@@ -129,6 +129,7 @@ class DiscardedTopic040(DiscardedTopic):
 
 class NameAndReason(Case):
     old_reason = "too much"  # in the reply that the old relay sends
+    stored_replies = 2  # releases before 0.7.0 do not store theirs
     options = {"reply_topics": "gw/res/#", "reply_dead": 1, "keep_s": 3600,
                "sections": "[consumer c]\nfilter = gw/cmd/#"}
 
@@ -162,12 +163,13 @@ class NameAndReason(Case):
         self.take_over(self.old, self.put)
         self.assertEqual(
             self.db.rows("SELECT status, reason FROM inbox_dead_reply"),
-            [("rejected", "too much")])
+            self.stored_replies * [("rejected", "too much")])
 
 
 class NameAndReason050(NameAndReason):
     version = "0.5.0"
     old_reason = None
+    stored_replies = 1
 
 
 class Resend(Case):
@@ -863,6 +865,79 @@ class BackEnd(Case):
         self.assertCountEqual(self.received(), self.expected)
 
 
+class DroppedTables060(DroppedTables):
+    version = "0.6.0"
+
+
+class DiscardedTopic060(DiscardedTopic):
+    version = "0.6.0"
+
+
+class NameAndReason060(NameAndReason):
+    version = "0.6.0"
+    stored_replies = 1
+
+
+class Resend060(Resend):
+    version = "0.6.0"
+
+
+class SmallDisk060(SmallDisk):
+    version = "0.6.0"
+
+
+class SmallPages060(SmallPages):
+    version = "0.6.0"
+
+
+class DropOldest060(DropOldest):
+    version = "0.6.0"
+
+
+class KeptReplies060(KeptReplies):
+    version = "0.6.0"
+
+
+class Forwarding060(Forwarding):
+    version = "0.6.0"
+
+
+class RetainedValues060(RetainedValues):
+    version = "0.6.0"
+
+
+class Losses060(Losses):
+    version = "0.6.0"
+
+
+class Receipts060(Receipts):
+    version = "0.6.0"
+
+
+class SourceAndPadding060(SourceAndPadding):
+    version = "0.6.0"
+
+
+class Parked060(Parked):
+    version = "0.6.0"
+
+
+class WrongAcl060(WrongAcl):
+    version = "0.6.0"
+
+
+class ManyDeadLetters060(ManyDeadLetters):
+    version = "0.6.0"
+
+
+class TablesOnDemand060(TablesOnDemand):
+    version = "0.6.0"
+
+
+class BackEnd060(BackEnd):
+    version = "0.6.0"
+
+
 class DroppedTables050(DroppedTables):
     version = "0.5.0"
 
@@ -1008,6 +1083,10 @@ class Receipts020(Receipts):
 
 
 load_tests = released.only_in_proof(
+    DroppedTables060, DiscardedTopic060, SmallDisk060, SmallPages060,
+    DropOldest060, KeptReplies060, Forwarding060, RetainedValues060, Losses060,
+    Receipts060, SourceAndPadding060, Parked060, WrongAcl060,
+    ManyDeadLetters060,
     DroppedTables050, DiscardedTopic050, SmallDisk050, DropOldest050,
     KeptReplies050, Forwarding050, RetainedValues050, Losses050, Receipts050,
     SourceAndPadding050, WrongAcl050,
@@ -1020,7 +1099,7 @@ if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    for one in ("0.2.0", "0.3.0", "0.4.0", "0.5.0", released.LAST):
+    for one in list(released.COMMITS)[1:]:
         # This skips all tests if the release is not in the git history.
         released.source(one)
     rig.main()

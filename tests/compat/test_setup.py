@@ -12,8 +12,10 @@ Release 0.5.0 wrote these files, and read each of them without a warning:
 Release 0.6.0 wrote the same files, whose names end in -060. It also wrote
 setup-certificate.ini, with --name '${certificate}' and --mqtt-version 3.1.1.
 
-The tests change only paths, addresses, two long delays, and the time for which
-command ids are kept.
+Release 0.7.0 wrote setup-remote.ini, with --remote.
+
+The tests change only paths, addresses, two long delays, and the times for
+which command ids and messages are kept.
 """
 import json
 import os
@@ -210,6 +212,30 @@ class Device060(Device):
 
 class Fleet060(Fleet):
     suffix = "-060"
+
+
+class Remote(Case):
+    def test_gateway_answers_requests_and_has_kept_its_messages(self):
+        self.copy("starter.db")
+        self.pass_for_original()
+        self.mosquitto = self.broker()
+        replies = self.subscriber(self.mosquitto, topic="gw/gw1/res/test")
+        relay, _ = self.start("setup-remote.ini", "gw1",
+                              ("keep_s = 2d", "keep_rows = 100"))
+        self.assert_read_without_a_warning()
+        requests = test_cli.groups("json-keys-requests.txt")
+        for count, (line, keys) in enumerate(requests.items()):
+            verb, payload = line.split()
+            self.publish(self.mosquitto, f"gw/gw1/postbag/do/{verb}", payload,
+                         "-D", "publish", "user-property", "id", verb,
+                         "-D", "publish", "response-topic", "gw/gw1/res/test")
+            reply = json.loads(rig.wait_for(
+                lambda at=count: replies.payloads()[at:], verb)[0])
+            self.assert_kept(keys, test_cli.json_keys(reply))
+            if verb == "resend":
+                self.assertGreater(reply["messages"], 0)
+                self.assertFalse(reply["purged"])
+        self.assertEqual(relay.end(), 0, relay.err())
 
 
 class Certificate(Case):

@@ -463,6 +463,10 @@ class From060(From050):
         return self.ini
 
 
+class From070(From060):
+    version = rollback_to = "0.7.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -513,12 +517,21 @@ class KilledFrom050To050(KilledFrom050):
 
 class KilledFrom060(From060):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom060To060(KilledFrom060):
+    rollback_to = "0.6.0"
+
+
+class KilledFrom070(From070):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
-    From010, From020, From030, From040, From050, KilledFrom010To030,
+    From010, From020, From030, From040, From050, From060, KilledFrom010To030,
     KilledFrom020To020, KilledFrom020To030, KilledFrom030To030,
-    KilledFrom040To040, KilledFrom050To050)
+    KilledFrom040To040, KilledFrom050To050, KilledFrom060To060)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")

@@ -24,7 +24,7 @@ from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
 RELEASES = {"0.4.0": "8f005116", "0.5.0": "ef543d8e",
-            "0.6.0": "e9b54177"}  # git commits
+            "0.6.0": "e9b54177", "0.7.0": "b54da85c"}  # git commits
 
 
 class Short(workers.Case):
@@ -317,13 +317,19 @@ class Long(workers.Case):
         self.wait_count("effect", 601)
 
     def test_workers_of_0_6_0_and_of_this_version_share_a_database(self):
+        self.share_database("0.6.0")
+
+    def test_workers_of_0_7_0_and_of_this_version_share_a_database(self):
+        self.share_database("0.7.0")
+
+    def share_database(self, version):
         def start_next():
             if len(running) == 1:
                 running.append(self.worker(STORE))
             else:
-                self.released_workers("0.6.0", 1)
+                self.released_workers(version, 1)
 
-        running = self.released_workers("0.6.0", 1)
+        running = self.released_workers(version, 1)
         self.replace_during_traffic(running, start_next)
 
     def test_worker_of_0_6_0_can_retry_a_dead_letter_of_the_size_limit(self):

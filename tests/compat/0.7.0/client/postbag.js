@@ -1,0 +1,1232 @@
+// SPDX-License-Identifier: MIT
+// Queue messages and handle commands in a Postbag database.
+// `postbag relay` does the networking.  This module uses only SQL, except that
+// readConfig runs the `postbag` command.
+"use strict";
+
+const { spawnSync } = require("node:child_process");
+const { randomInt, randomUUID } = require("node:crypto");
+const fs = require("node:fs");
+const { dirname } = require("node:path");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { types } = require("node:util");
+
+/** @typedef {import("better-sqlite3").Database} Database */
+/**
+ * A Database of better-sqlite3, or a DatabaseSync of node:sqlite.
+ * @typedef {{prepare(sql: string): any, exec(sql: string): unknown,
+ *   inTransaction?: boolean, isTransaction?: boolean,
+ *   unsafeMode?(on: boolean): unknown}} Connection
+ */
+/** @typedef {Record<string, string | number | bigint | boolean>} Headers */
+
+const SCHEMA = 2;
+const MAX_STORED_REPLY = 65536;
+const MAX_REPLY_FIELDS = 32768; // the relay adds headers, and allows 65535
+const MAX_REASON_BYTES = 200;
+const CONFIG_TIMEOUT_MS = 30000;
+const INSTALL_DIR = "/usr/local/bin"; // is not in cron's PATH
+const POLL_MS = 100;
+const LOCK_RETRY_MS = 0.5;
+const FREE_MS = 110; // SQLite's busy handler tries only every 100 ms
+const BOOKMARK_MS = 60000;
+const REPACK_BYTES = 512;
+const INT64 = 2n ** 63n;
+const CRASHED = "the process ended while the handler ran";
+const EXPIRED = "expired: it was valid for a shorter time than it waited";
+const FULL = "postbag: outbox is full";
+const STORAGE =
+  /^SQLITE_(BUSY|FULL|IOERR|READONLY|CORRUPT|CANTOPEN|PROTOCOL|NOMEM)/;
+// node:sqlite gives only the numbers.
+const CODES = new Map([[1, "ERROR"], [5, "BUSY"], [7, "NOMEM"], [8, "READONLY"],
+  [10, "IOERR"], [11, "CORRUPT"], [13, "FULL"], [14, "CANTOPEN"],
+  [15, "PROTOCOL"], [517, "BUSY_SNAPSHOT"], [787, "CONSTRAINT_FOREIGNKEY"],
+  [1811, "CONSTRAINT_TRIGGER"]]);
+const CONTROL = /[\p{Control}\p{Surrogate}]/gu;
+// MQTT forbids these too, and the back end's paho-mqtt cannot parse U+FEFF.
+const NONCHARACTER = /[\p{Noncharacter_Code_Point}\ufeff]/gu;
+const RESERVED = ("specversion id source type sequence partitionkey keyversion"
+  + " replay datacontenttype data data_base64").split(" ");
+// Marks a bigint on its way through JSON.parse or JSON.stringify.
+const BIG = randomUUID();
+const BIG_STRING = new RegExp(`"${BIG}(-?\\d+)"`, "g");
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+// The public statements of commands.sql and replies.sql, except that attempts
+// is assigned, because an attempt may have been counted in advance.
+const NEXT = `
+SELECT arrival, source, id, topic, payload, content_type, key, key_version,
+ previous_version, response_topic, correlation_data, headers, attempts,
+ ifnull(expires_ms <= CASE WHEN boot IS :boot THEN :mono_ms - mono_ms
+  ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
+   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END, 0)
+ OR ifnull(:now_ms >= 1704067200000 AND :now_ms >= 86400000 * (SELECT
+  julianday(iif(value GLOB '*[+-][0-9][0-9][0-9][0-9]', substr(upper(value),
+  -2, -99) || ':' || substr(value, -2), upper(value))) - 2440587.5
+  FROM json_each(iif(json_valid(headers),
+  headers, NULL)) WHERE key = 'expirytime' AND value LIKE '____-__-___%:%'), 0)
+ AS expired
+FROM inbox AS i
+WHERE consumer = :consumer AND state IN ('due', 'deferred') AND state = 'due'
+AND (due_ms IS NULL OR due_ms <= :mono_ms OR due_ms > :mono_ms + 86400000
+ OR due_boot IS NOT :boot)
+AND (key IS NULL OR NOT EXISTS (SELECT 1 FROM inbox AS e
+ WHERE e.consumer = :consumer AND e.state IN ('due', 'deferred')
+ AND e.state = 'due' AND e.arrival < i.arrival AND e.key = i.key))
+ORDER BY arrival LIMIT 1`;
+const CREATE = `
+CREATE TABLE IF NOT EXISTS inbox_reply(n INTEGER PRIMARY KEY,
+ total INTEGER NOT NULL, arrival INTEGER NOT NULL, consumer TEXT NOT NULL,
+ id ANY NOT NULL, response_topic TEXT NOT NULL, correlation_data BLOB,
+ headers TEXT, status TEXT, is_allowed INTEGER NOT NULL DEFAULT 0,
+ kept_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER, reply TEXT NOT NULL,
+ payload ANY NOT NULL) STRICT`;
+const KEEP = `
+INSERT INTO inbox_reply(total, arrival, consumer, id, response_topic,
+ correlation_data, headers, status, kept_ms, boot, mono_ms, reply, payload)
+SELECT ifnull((SELECT total FROM inbox_reply ORDER BY n DESC LIMIT 1), 0)
+ + length(CAST(:answer AS BLOB)) + ifnull(length(CAST(headers AS BLOB)), 0),
+ arrival, consumer, id, response_topic, correlation_data, headers, :status,
+ :now_ms, :boot, :mono_ms, :reply, :answer
+FROM inbox
+WHERE arrival = :arrival AND state = 'due' AND response_topic IS NOT NULL`;
+const DONE = `
+UPDATE inbox SET state = 'done', payload = NULL, content_type = NULL,
+ response_topic = NULL, correlation_data = NULL, headers = NULL,
+ expires_ms = NULL, due_boot = NULL, due_ms = NULL, processed_ms = :now_ms,
+ boot = :boot, mono_ms = :mono_ms, attempts = :attempts, error = NULL,
+ result = iif(:reply IS NULL, NULL, :answer), reply = :reply
+WHERE arrival = :arrival`;
+const PUT_OFF = `
+UPDATE inbox SET attempts = :attempts, due_boot = :boot,
+ due_ms = :mono_ms + :delay_ms, error = :error
+WHERE arrival = :arrival`;
+const DEAD = `
+UPDATE inbox SET state = 'dead', processed_ms = :now_ms,
+ attempts = :attempts, due_boot = NULL, due_ms = NULL, error = :error
+WHERE arrival = :arrival`;
+const NEXT_FROM = NEXT.replace("ORDER BY", "AND arrival >= :start ORDER BY");
+// No row if the queue is short, or has commands that may become due unnoticed.
+const QUEUE = `
+SELECT (SELECT value FROM outbox_meta WHERE key = 'inbox_repairs') AS repairs,
+ (SELECT ifnull(max(arrival), 0) FROM inbox WHERE consumer = :consumer
+  AND state IN ('due', 'deferred')) AS newest,
+ (SELECT min(due_ms) FROM inbox WHERE consumer = :consumer AND due_boot = :boot
+  AND due_ms > :since_ms AND state IN ('due', 'deferred')) AS retry_ms
+FROM inbox_sum WHERE open_rows > 64 AND NOT EXISTS
+ (SELECT 1 FROM inbox WHERE consumer = :consumer AND state = 'deferred')`;
+// A row that shrinks keeps its page, unless its key is assigned.
+const REPACK = `
+UPDATE inbox SET arrival = arrival
+WHERE arrival = :arrival AND arrival < (SELECT max(arrival) FROM inbox)`;
+const PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))";
+const AGE = `
+SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
+FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored`;
+const LAST_ERROR = `
+SELECT ifnull(error, '') AS error FROM inbox WHERE arrival = :arrival`;
+const CONSUMERS = `
+SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' ORDER BY 1`;
+const HAS_EXEC = `
+SELECT min(j.value = 'exec') AS yes FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = :consumer`;
+const META = `
+SELECT value FROM outbox_meta WHERE key = :key`;
+const PUT = `
+INSERT INTO outbox(id, topic, payload, key, key_version, type, content_type,
+ headers, priority, retain, dest, ttl_ms, coalesce, boot, mono_ms)
+VALUES (:id, :topic, :payload, :key, :key_version, :type, :content_type,
+ :headers, :priority, :retain, :dest, :ttl_ms, :coalesce, :boot, :mono_ms)`;
+// SQL can set last_insert_rowid only by an insert.  A table in the file would
+// cost a page per commit, and creating a TEMP table aborts running SELECTs.
+const ATTACH = "ATTACH ':memory:' AS postbag_client";
+const CREATE_ROWID = "CREATE TABLE postbag_client.postbag_rowid(one UNIQUE)";
+const SET_ROWID = "REPLACE INTO postbag_client.postbag_rowid(rowid, one)";
+const SAVE_ROWID = `${SET_ROWID} VALUES (last_insert_rowid(), 1)`;
+const RESTORE_ROWID =
+  `${SET_ROWID} VALUES ((SELECT rowid FROM postbag_client.postbag_rowid), 1)`;
+// While this table has its row, a deferred foreign key makes COMMIT fail.
+const GUARD = `
+CREATE TEMP TABLE IF NOT EXISTS postbag_handler(id INTEGER PRIMARY KEY,
+ parent REFERENCES postbag_handler DEFERRABLE INITIALLY DEFERRED)`;
+
+/** Postbag refuses the database, the call or the message. */
+class PostbagError extends Error {
+  name = "PostbagError";
+}
+
+/** There is no room for the message now. */
+class OutboxFull extends PostbagError {
+  name = "OutboxFull";
+}
+
+/**
+ * Throw this in a handler to make the command dead without a retry.  Its
+ * message is sent to the command's sender as the reason.
+ */
+class Reject extends Error {
+  name = "Reject";
+}
+
+/** The client rejects the command, so the sender gets no reason. */
+class OwnReject extends Reject {}
+
+/**
+ * The errors of replies that cannot be encoded.  The handler has done its work
+ * by then, so it must not run again.
+ * @type {WeakSet<object>}
+ */
+const replyErrors = new WeakSet();
+
+/** A handler's result, if it needs more than a payload. */
+class Reply {
+  /**
+   * @param {unknown} payload
+   * @param {{contentType?: string, headers?: Headers}} [options]
+   */
+  constructor(payload, options = {}) {
+    try {
+      const { contentType, headers, ...rest } = object("options", options);
+      refuseUnknown(rest);
+      /** @readonly */
+      this.columns = content(payload, contentType, headers);
+    } catch (thrown) {
+      const error = Object(thrown); // toJSON may throw any value
+      replyErrors.add(error);
+      throw error;
+    }
+  }
+}
+
+/**
+ * @typedef {object} Command
+ * @property {string | Buffer} id
+ * @property {string} source
+ * @property {string} topic
+ * @property {string} name What follows /cmd/ in the topic, or else the topic's
+ *   last level.
+ * @property {Buffer} payload
+ * @property {string | null} contentType
+ * @property {Record<string, string>} headers
+ * @property {string | null} key
+ * @property {bigint | null} keyVersion
+ * @property {bigint | null} previousVersion
+ * @property {string | null} responseTopic
+ * @property {number} attempt Starts at 1.
+ * @property {() => any} json Parses the payload, or throws Reject.  An integer
+ *   that a number cannot hold becomes a bigint.
+ * @property {() => any} arguments Like json, without the envelope of 3.1.1.
+ */
+
+/** @type {Buffer | undefined} */
+let knownBootId;
+const bootId = () => knownBootId ??= uuid(
+  fs.readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
+
+/**
+ * CLOCK_BOOTTIME.  /proc/uptime has it in steps of 10 ms, but a container may
+ * show its own uptime there.  hrtime lacks only the time spent in suspend.
+ */
+const monoMs = () => Math.max(Number(process.hrtime.bigint() / 1000000n),
+  Math.round(parseFloat(fs.readFileSync("/proc/uptime", "utf8")) * 1000));
+
+/** The two zeros ask the triggers to check the disk's room. */
+function bootColumns() {
+  try {
+    return { boot: Buffer.concat([bootId().subarray(0, 8), Buffer.alloc(2)]),
+      mono_ms: monoMs() };
+  } catch { // without /proc, the row is like one from plain SQL
+    return { boot: null, mono_ms: null };
+  }
+}
+
+/**
+ * Also refuses any other kind of connection.
+ * @param {Connection} db
+ */
+function inTransaction(db) {
+  const isOpen = db?.inTransaction ?? db?.isTransaction;
+  if (typeof isOpen !== "boolean" || typeof db.prepare !== "function"
+      || types.isAsyncFunction(db.exec))
+    throw new TypeError("db must be a connection of better-sqlite3, or of"
+      + " node:sqlite from Node 22.16; not an async driver or an ORM");
+  return isOpen;
+}
+
+/** @type {(error: any) => string} */
+const codeOf = (error) => error?.code !== "ERR_SQLITE_ERROR" ? error?.code
+  : `SQLITE_${CODES.get(error.errcode) ?? CODES.get(error.errcode & 255)}`;
+
+/** @typedef {(values: object) => any[]} Statement */
+
+/** @type {(db: Connection, sql: string) => Statement} */
+function prepare(db, sql) {
+  const statement = db.prepare(sql);
+  if (statement.safeIntegers) { // better-sqlite3
+    statement.safeIntegers();
+    return (values) => statement.reader ? statement.all(values)
+      : (statement.run(values), []);
+  }
+  statement.setReadBigInts(true);
+  statement.setAllowBareNamedParameters(true);
+  statement.setAllowUnknownNamedParameters(true);
+  statement.setReturnArrays?.(false);
+  return (values) => statement.all(values);
+}
+
+/** @type {WeakMap<Connection, Map<string, Statement>>} */
+const statements = new WeakMap();
+
+/** @type {(db: Connection, sql: string, values?: object) => any[]} */
+function query(db, sql, values = {}) {
+  const cache = statements.get(db) ?? new Map();
+  try {
+    if (cache.has(sql))
+      return cache.get(sql)(values);
+  } catch (/** @type {any} */ error) {
+    if (error.code !== "ERR_INVALID_STATE") // closed, and perhaps opened again
+      throw error;
+  }
+  statements.set(db, cache.set(sql, prepare(db, sql)));
+  return cache.get(sql)(values);
+}
+
+/** @type {(db: Connection, sql: string, expectedError: RegExp) => boolean} */
+function succeeds(db, sql, expectedError) {
+  try {
+    query(db, sql);
+  } catch (/** @type {any} */ error) {
+    if (!expectedError.test(error.message))
+      throw error;
+    return false;
+  }
+  return true;
+}
+
+/**
+ * false if the application forbids the table that this needs.
+ * @param {Connection} db
+ */
+function saveRowid(db) {
+  if (succeeds(db, SAVE_ROWID, /no such table|not authorized/))
+    return true;
+  // A rollback can remove the table, but the database stays attached.
+  succeeds(db, ATTACH, /already in use|too many attached|not authorized/);
+  succeeds(db, CREATE_ROWID, /unknown database|exists|not authorized/);
+  return succeeds(db, SAVE_ROWID, /no such table|not authorized/);
+}
+
+/** @type {(db: Connection, key: string) => unknown} */
+const meta = (db, key) => query(db, META, { key })[0]?.value;
+
+/** @type {(db: Connection, name: string) => unknown} */
+const pragma = (db, name) =>
+  Object.values(prepare(db, `PRAGMA ${name}`)({})[0] ?? {})[0];
+
+/** @param {Connection} db */
+const hasFile = (db) => prepare(db, "PRAGMA database_list")({})[0].file !== "";
+
+/**
+ * Undefined if unknown, as without /proc.
+ * @type {(path: string) => string | undefined}
+ */
+function mountId(path) {
+  const O_PATH = 0o10000000; // closing such a descriptor keeps SQLite's locks
+  if (!fs.existsSync("/proc/self/fdinfo") || !fs.existsSync(path))
+    return undefined;
+  const fd = fs.openSync(path, O_PATH);
+  try {
+    return /mnt_id:\s*(\d+)/.exec(
+      fs.readFileSync(`/proc/self/fdinfo/${fd}`, "ascii"))?.[1];
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+/** @param {Connection} db */
+function checkDatabase(db) {
+  const file = String(prepare(db, "PRAGMA database_list")({})[0].file);
+  const mount = mountId(file);
+  if (mount !== undefined && mount !== mountId(dirname(file)))
+    throw new PostbagError(`${file}: a database that is mounted alone gets`
+      + " corrupted: mount the folder");
+  if (pragma(db, "table_info(outbox_meta)") === undefined)
+    throw new PostbagError(
+      "the database has no Postbag tables: run `postbag init`");
+  const schema = meta(db, "schema_oldest") ?? meta(db, "schema_version");
+  if (typeof schema !== "bigint" || schema > SCHEMA)
+    throw new PostbagError(`this client cannot use Postbag schema ${schema}`);
+  if (pragma(db, "journal_mode") !== "wal" && hasFile(db))
+    throw new PostbagError(
+      "the database is not in WAL mode: run `postbag init`");
+}
+
+/**
+ * While no relay checkpoints, the WAL takes up to an eighth of the free space,
+ * and at most SQLite's default.  Before Node 18.15, assume 8 MiB.
+ * @type {(db: Connection, path: string) => number}
+ */
+function checkpointPages(db, path) {
+  const { bavail = 2048, bsize = 4096 } = fs.statfsSync?.(path) ?? {};
+  const pages = bavail * bsize / 8 / Number(pragma(db, "page_size"));
+  return Math.max(16, Math.min(Math.floor(pages), 1000));
+}
+
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
+/** @param {number} ms */
+const sleepSync = (ms) => Atomics.wait(NEVER_NOTIFIED, 0, 0, ms);
+
+/**
+ * Returns 0 also if the application forbids the pragma.
+ * @param {Connection} db
+ */
+function busyTimeoutMs(db) {
+  try {
+    return Number(Object.values(query(db, "PRAGMA busy_timeout")[0])[0]);
+  } catch {
+    return 0;
+  }
+}
+
+/**
+ * Runs a statement that takes the write lock, within the busy timeout.
+ * SQLite's busy handler would miss the gaps between another's commits.
+ * @type {(db: Connection, sql: string) => unknown}
+ */
+function takeLock(db, sql) {
+  const timeoutMs = busyTimeoutMs(db);
+  if (!timeoutMs)
+    return query(db, sql);
+  const deadline = performance.now() + timeoutMs;
+  db.exec("PRAGMA busy_timeout = 0");
+  try {
+    for (;;) {
+      try {
+        return query(db, sql);
+      } catch (/** @type {any} */ error) {
+        // No wait helps an unfinished SELECT whose snapshot is old.
+        if (!/^SQLITE_BUSY(?!_SNAPSHOT)/.test(codeOf(error))
+            || performance.now() >= deadline)
+          throw error;
+      }
+      sleepSync(LOCK_RETRY_MS);
+    }
+  } finally {
+    db.exec(`PRAGMA busy_timeout = ${timeoutMs}`);
+  }
+}
+
+/**
+ * better-sqlite3 cannot open a URI with psow=0, so a second commit fills the
+ * last sector of the first.
+ * @param {Connection} db
+ */
+function pad(db) {
+  try {
+    if (meta(db, "sector_padding"))
+      takeLock(db, PAD);
+  } catch {
+    // The first commit has succeeded.
+  }
+}
+
+/**
+ * Resolves the relay's file to the device's name and the path of its database.
+ * This runs `postbag config`, so call it once, at the start.
+ * @param {string} [path] The default is the only .ini in /etc/postbag.
+ * @returns {{name: string, db: string}}
+ */
+function readConfig(path) {
+  const words = ["config", "-o", "json"];
+  if (path !== undefined)
+    words.push(`--config=${text("path", path)}`);
+  const PATH = `${process.env.PATH ?? "/usr/bin:/bin"}:${INSTALL_DIR}`;
+  const { error, status, signal, stdout, stderr } = spawnSync("postbag", words,
+    { stdio: ["ignore", "pipe", "pipe"], encoding: "utf8",
+      env: { ...process.env, PATH },
+      timeout: CONFIG_TIMEOUT_MS, killSignal: "SIGKILL" });
+  if (error)
+    throw new PostbagError("code" in error && error.code === "ENOENT"
+      ? `the \`postbag\` command is not in PATH, nor in ${INSTALL_DIR}`
+      : `cannot run \`postbag config\`: ${error.message}`, { cause: error });
+  if (status !== 0)
+    throw new PostbagError(stderr.includes('unknown command "config"')
+      ? "the `postbag` command is too old: it lacks `config`"
+      : stderr.trim() || `\`postbag config\` has failed: ${status ?? signal}`);
+  try {
+    const { name, db } = JSON.parse(stdout);
+    return { name: text("name", name), db: text("db", db) };
+  } catch (cause) {
+    throw new PostbagError(
+      "the output of `postbag config` is not understood", { cause });
+  }
+}
+
+/**
+ * Opens an existing database with better-sqlite3.
+ * @param {string} path
+ * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
+ * @returns {Database}
+ */
+function connect(path, options = {}) {
+  const { timeoutMs = 5000, ...rest } = object("options", options);
+  refuseUnknown(rest);
+  if (!fs.existsSync(text("path", path)))
+    throw new PostbagError(`${path} does not exist: run \`postbag init\``);
+  // npm installs a folder as a link, so look beside the application too.
+  /** @type {typeof import("better-sqlite3")} */
+  const Driver = require(require.resolve("better-sqlite3",
+    { paths: [__dirname, dirname(process.argv[1] ?? ".")] }));
+  const db = new Driver(path, { fileMustExist: true,
+    timeout: Number(integer("timeoutMs", timeoutMs, 0, 2 ** 31 - 1)) });
+  try {
+    checkDatabase(db);
+    db.pragma("synchronous = FULL");
+    db.pragma(`wal_autocheckpoint = ${checkpointPages(db, path)}`);
+  } catch (error) {
+    db.close();
+    throw error;
+  }
+  return db;
+}
+
+/** @type {(name: string, value: unknown) => void} */
+function checkFunction(name, value) {
+  if (typeof value !== "function" || types.isAsyncFunction(value)
+      || types.isGeneratorFunction(value))
+    throw new TypeError(`${name} must be a plain function, not async`);
+}
+
+/**
+ * Commits what `body` does, or rolls it back if it throws.  Calls may nest.
+ * @template T
+ * @param {Connection} db
+ * @param {() => T} body
+ * @returns {T}
+ */
+function transaction(db, body) {
+  checkFunction("the transaction's body", body);
+  const isNested = inTransaction(db);
+  if (isNested)
+    query(db, "SAVEPOINT postbag");
+  else
+    takeLock(db, "BEGIN IMMEDIATE");
+  try {
+    const result = body();
+    if (typeof (/** @type {any} */ (result))?.then === "function")
+      throw new TypeError(
+        "the transaction's body returned a promise; it must not be async");
+    query(db, isNested ? "RELEASE postbag" : "COMMIT");
+    if (!isNested)
+      pad(db);
+    return result;
+  } catch (error) {
+    if (inTransaction(db)) // a storage error may have ended it
+      db.exec(isNested ? "ROLLBACK TO postbag; RELEASE postbag" : "ROLLBACK");
+    throw error;
+  }
+}
+
+/** @type {(name: string, value: unknown) => string} */
+function text(name, value) {
+  if (typeof value !== "string")
+    throw new TypeError(`${name} must be a string, not ${typeof value}`);
+  if (value.search(CONTROL) >= 0)
+    throw new RangeError(`${name} has a control character or a surrogate`);
+  return value;
+}
+
+/**
+ * @type {(name: string, value: unknown, least: number | bigint,
+ *   most: number | bigint) => bigint}
+ */
+function integer(name, value, least, most) {
+  if (typeof value !== "bigint" && !Number.isSafeInteger(value))
+    throw new TypeError(`${name} must be a safe integer or a bigint`);
+  const exact = BigInt(/** @type {number | bigint} */ (value));
+  if (exact < least || exact > most)
+    throw new RangeError(`${name} must be ${least}..${most}`);
+  return exact;
+}
+
+/** @type {(value: unknown) => string} */
+const kindOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
+
+/** @type {<T>(name: string, value: T) => T} */
+function object(name, value) {
+  if (kindOf(value) !== "Object")
+    throw new TypeError(`${name} must be an object, not ${kindOf(value)}`);
+  return value;
+}
+
+/** @param {object} options */
+function refuseUnknown(options) {
+  for (const name of Object.keys(options))
+    throw new TypeError(`unknown option ${name}`);
+}
+
+/**
+ * Refuses what JSON.stringify would silently turn into something else.
+ * @type {(name: string, value: unknown) => string}
+ */
+function toJson(name, value) {
+  return JSON.stringify(value, function (key, item) {
+    if (typeof item === "bigint")
+      return BIG + item;
+    const original = this[key];
+    const kind = kindOf(item);
+    const isExact = kind === "Number" ? Number.isFinite(item)
+      : kind === "Null" ? original === null
+        : kind === "Undefined" ? !Array.isArray(this)
+          : ["Object", "Array", "String", "Boolean"].includes(kind);
+    if (!isExact || ArrayBuffer.isView(original))
+      throw new TypeError(`${name} cannot be sent as JSON: it has the value ${
+        kind === "Number" ? item : kindOf(original)}`);
+    return item;
+  }).replace(BIG_STRING, "$1");
+}
+
+/** @type {(payload: Buffer) => unknown} */
+function fromJson(payload) {
+  try {
+    const json = new TextDecoder("utf-8", { fatal: true }).decode(payload);
+    const value = JSON.parse(json);
+    const marked = json.replace(STRING_OR_NUMBER, (token) =>
+      /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token))
+        ? `"${BIG}${token}"` : token);
+    return marked === json ? value : JSON.parse(marked, (_, item) =>
+      typeof item === "string" && item.startsWith(BIG)
+        ? BigInt(item.slice(BIG.length)) : item);
+  } catch (cause) {
+    throw new Reject(`not understood as JSON: ${cause}`, { cause });
+  }
+}
+
+/**
+ * The columns that messages and replies share.
+ * @type {(payload: unknown, contentType?: string, headers?: Headers) => {
+ *   payload: string | Buffer, content_type: string | null,
+ *   headers: string | null}}
+ */
+function content(payload, contentType, headers) {
+  if (payload === undefined || payload === null)
+    throw new TypeError(`payload must not be ${payload}`);
+  if (typeof payload === "string" && /\p{Surrogate}/u.test(payload))
+    throw new RangeError("payload has a lone surrogate");
+  const isJson = typeof payload !== "string" && !types.isUint8Array(payload);
+  contentType ??= isJson ? "application/json" : undefined;
+  object("headers", headers ?? {});
+  for (const [name, value] of Object.entries(headers ?? {})) {
+    if (RESERVED.includes(text("a name in headers", name)))
+      throw new RangeError(`headers must not have the name ${name}`);
+    if (!["number", "bigint", "boolean"].includes(typeof value))
+      text(`headers.${name}`, value);
+  }
+  return {
+    payload: typeof payload === "string" ? payload
+      : types.isUint8Array(payload) ? Buffer.from(payload)
+        : toJson("payload", payload),
+    content_type: contentType == null ? null : text("contentType", contentType),
+    headers: headers == null ? null : toJson("headers", headers),
+  };
+}
+
+/** @type {(id: unknown) => Buffer} */
+function uuid(id) {
+  if (types.isUint8Array(id) && id.length === 16)
+    return Buffer.from(id);
+  if (typeof id !== "string"
+      || !/^[\da-f]{8}(-?[\da-f]{4}){4}[\da-f]{8}$/i.test(id))
+    throw new RangeError("id must be a UUID, as a string or as 16 bytes");
+  return Buffer.from(id.replaceAll("-", ""), "hex");
+}
+
+/**
+ * Queues a message in the open transaction, and returns its id.
+ * @param {Connection} db
+ * @param {string} topic
+ * @param {unknown} payload A string or Buffer is sent as it is, and any other
+ *   value as JSON.
+ * @param {{id?: string | Uint8Array, key?: string | null,
+ *   keyVersion?: number | bigint | null, type?: string, contentType?: string,
+ *   headers?: Headers, priority?: number, retain?: boolean, dest?: string,
+ *   ttlMs?: number, coalesce?: string}} [options]
+ * @returns {string}
+ */
+function put(db, topic, payload, options = {}) {
+  const { id, key, keyVersion, type, contentType, headers, priority = 0,
+    retain = false, dest, ttlMs, coalesce, ...rest
+  } = object("options", options);
+  refuseUnknown(rest);
+  if (typeof retain !== "boolean")
+    throw new TypeError("retain must be a boolean");
+  const row = {
+    ...content(payload, contentType, headers),
+    ...Object.fromEntries(Object.entries({ key, type, dest, coalesce }).map(
+      ([name, value]) => [name, value == null ? null : text(name, value)])),
+    id: uuid(id ?? randomUUID()),
+    topic: text("topic", topic),
+    key_version: keyVersion == null ? null
+      : integer("keyVersion", keyVersion, -INT64, INT64 - 1n),
+    ttl_ms: ttlMs == null ? null : integer("ttlMs", ttlMs, 1, INT64 - 1n),
+    priority: integer("priority", priority, 0, 3),
+    retain: BigInt(retain),
+  };
+  if (!inTransaction(db))
+    throw new PostbagError("put needs a transaction: use"
+      + " postbag.transaction(db, () => ...), and a new one in each callback"
+      + " or after each await");
+  const isSaved = saveRowid(db);
+  try {
+    query(db, PUT, { ...row, ...bootColumns() });
+  } catch (/** @type {any} */ cause) {
+    if (codeOf(cause) === "SQLITE_CONSTRAINT_TRIGGER")
+      throw new (cause.message.startsWith(FULL) ? OutboxFull : PostbagError)(
+        cause.message, { cause });
+    if (codeOf(cause) === "SQLITE_ERROR")
+      checkDatabase(db);
+    throw cause;
+  }
+  if (isSaved)
+    query(db, RESTORE_ROWID);
+  return row.id.toString("hex")
+    .replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}
+
+/**
+ * Is the storage or a full outbox to blame, and not the command?
+ * @type {(error: any) => boolean}
+ */
+const isTemporary = (error) => [error, error?.cause].some((cause) =>
+  cause instanceof OutboxFull || STORAGE.test(codeOf(cause))
+  || (codeOf(cause) === "SQLITE_CONSTRAINT_TRIGGER"
+    && cause.message.startsWith(FULL)));
+
+/**
+ * Calls the handler, and keeps it from committing.
+ * @type {(db: Connection, handler: (command: Command) => unknown,
+ *   command: Command) => unknown}
+ */
+function call(db, handler, command) {
+  const hasEnded = () =>
+    query(db, "DELETE FROM postbag_handler RETURNING id").length === 0;
+  // After a rollback its later writes commit, so a retry would repeat them.
+  const ENDED = "the transaction ended while the handler ran";
+  /** @type {any} */
+  let result;
+  query(db, "INSERT INTO postbag_handler VALUES (1, 2)");
+  try {
+    result = handler(command);
+  } catch (/** @type {any} */ cause) {
+    if (!isTemporary(cause) && hasEnded())
+      throw new OwnReject(ENDED, { cause });
+    if (codeOf(cause) === "SQLITE_CONSTRAINT_FOREIGNKEY")
+      throw new PostbagError(
+        `${cause.message}, or the handler tried to commit`, { cause });
+    throw cause;
+  }
+  if (hasEnded())
+    throw new OwnReject(ENDED);
+  if (typeof result?.then === "function") {
+    result.then(null, () => {}); // the command's error names the cause
+    throw new OwnReject("the handler returned a promise; it must not be async");
+  }
+  return result;
+}
+
+/**
+ * On MQTT 3.1.1, the arguments are the data of an event, as JSON or as text.
+ * @type {(payload: Buffer) => any}
+ */
+function argumentsIn(payload) {
+  const value = /** @type {any} */ (fromJson(payload));
+  if (value?.specversion === undefined)
+    return value;
+  return typeof value.data === "string"
+    ? fromJson(Buffer.from(value.data)) : value.data ?? null;
+}
+
+/** @type {(topic: string) => string} */
+function commandName(topic) {
+  const at = topic.indexOf("/cmd/", topic.indexOf("/") + 1);
+  return topic.slice(at < 0 ? topic.lastIndexOf("/") + 1 : at + "/cmd/".length);
+}
+
+/**
+ * Returns the column `reply`, with a reason that MQTT can always carry.
+ * @type {(reason?: string) => string}
+ */
+function deadReply(reason) {
+  if (!reason)
+    return "{}";
+  const clean = reason.replace(CONTROL, " ").replace(NONCHARACTER, " ");
+  const bytes = Buffer.alloc(MAX_REASON_BYTES); // takes only whole characters
+  const short = bytes.toString("utf8", 0, bytes.write(clean));
+  return JSON.stringify({ headers: JSON.stringify({ reason: short }) });
+}
+
+/** @param {Connection} db */
+function checkSettings(db) {
+  if (Number(pragma(db, "synchronous")) < 2 && hasFile(db))
+    throw new PostbagError("commands need PRAGMA synchronous = FULL");
+  if (Number(pragma(db, "foreign_keys")) !== 1)
+    throw new PostbagError("commands need PRAGMA foreign_keys = ON");
+}
+
+/**
+ * @typedef {object} Consumer
+ * @property {string} name
+ * @property {(command: Command) => unknown} handler
+ * @property {number} maxAttempts
+ * @property {number} retryBaseMs
+ * @property {number} retryCapMs
+ * @property {boolean} [isProven] A first attempt has ended without a crash.
+ * @property {string[]} [knownNames]
+ * @property {boolean} [hasExec]
+ * @property {string} [awaited] A command's arrival and attempts.
+ * @property {{repairs: unknown, sinceMs: number, untilMs: number,
+ *   start: bigint}} [bookmark] The commands before `start` wait for a retry,
+ *   or behind one.
+ */
+
+/**
+ * @typedef {object} Attempt
+ * @property {Consumer} consumer
+ * @property {bigint} arrival
+ * @property {number} stored The row's attempts; another value means that
+ *   another process has taken the command.
+ * @property {number} count What attempts becomes if this one counts.
+ * @property {boolean} wasLocked The previous attempt met a lock.
+ * @property {string} [error]
+ * @property {"rejected" | "failed" | "expired"} [status] If it is dead.
+ * @property {string} [reason] The message of the handler's Reject.
+ * @property {boolean} [isTemporary]
+ */
+
+/** @type {(consumer: Consumer, attempts: number) => number} */
+function backoffMs({ retryBaseMs, retryCapMs }, attempts) {
+  const most = Math.min(retryBaseMs * 2 ** (attempts - 1), retryCapMs);
+  return randomInt(most >> 1, most + 1);
+}
+
+/**
+ * The rule of src/db/rest.h: a loop that has spent 150 ms of one second in slow
+ * transactions begins none at the start of the next.  The seconds are those
+ * since boot, so all loops leave the write lock free together.
+ */
+class Rest {
+  #slowMs = 0;
+  #fromMs = 0;
+  #untilMs = 0;
+
+  /** @param {number} tookMs */
+  note(tookMs) {
+    if (tookMs <= 5)
+      return;
+    const nowMs = monoMs();
+    const fromMs = Math.floor((nowMs - tookMs) / 1000) * 1000 + 1000;
+    this.#slowMs = tookMs + (fromMs === this.#fromMs ? this.#slowMs : 0);
+    this.#fromMs = fromMs;
+    if (this.#slowMs >= 150) { // other loops may have to finish first
+      const othersMs = Math.min(3 * tookMs, 200);
+      this.#untilMs = Math.max(fromMs + othersMs, nowMs) + FREE_MS;
+    }
+  }
+
+  leftMs() {
+    const nowMs = this.#slowMs < 150 ? 0 : monoMs();
+    return nowMs >= this.#fromMs ? Math.max(this.#untilMs - nowMs, 0) : 0;
+  }
+}
+
+/** Runs handlers for the commands that the relay has stored. */
+class Inbox {
+  #db;
+  #log;
+  #boot = bootId();
+  /** @type {Map<string, Consumer>} */
+  #consumers = new Map();
+  /** @type {Attempt | undefined} Not yet recorded. */
+  #failed;
+
+  /**
+   * @param {Connection} db
+   * @param {{log?: (line: string) => void}} [options]
+   */
+  constructor(db, options = {}) {
+    const { log = console.warn, ...rest } = object("options", options);
+    refuseUnknown(rest);
+    inTransaction(db);
+    checkDatabase(db);
+    checkSettings(db);
+    this.#db = db;
+    this.#log = log;
+  }
+
+  /**
+   * Sets the handler for the relay's section `[consumer NAME]`.  The handler's
+   * writes, its reply and the state `done` commit together.
+   * @param {string} consumer
+   * @param {(command: Command) => unknown} handler Returns a payload, a Reply,
+   *   or nothing for no reply.
+   * @param {{maxAttempts?: number, retryBaseMs?: number, retryCapMs?: number}}
+   *   [options]
+   * @returns {this}
+   */
+  on(consumer, handler, options = {}) {
+    const { maxAttempts = 12, retryBaseMs = 1000, retryCapMs = 300000, ...rest
+    } = object("options", options);
+    refuseUnknown(rest);
+    if (this.#consumers.has(text("consumer", consumer)))
+      throw new RangeError(`consumer ${consumer} already has a handler`);
+    checkFunction("handler", handler);
+    this.#consumers.set(consumer, {
+      name: consumer,
+      handler,
+      maxAttempts: Number(integer("maxAttempts", maxAttempts, 1, 1000000)),
+      retryBaseMs: Number(integer("retryBaseMs", retryBaseMs, 10, 300000)),
+      retryCapMs: Number(integer("retryCapMs", retryCapMs, 10, 86400000)),
+    });
+    return this;
+  }
+
+  /**
+   * Takes up to one command per consumer.
+   * @returns {boolean} false if none was due.
+   */
+  step() {
+    return this.#handled().map((each) => this.#step(each)).includes(true);
+  }
+
+  /**
+   * Handles commands until `signal` aborts.  Outlasts storage errors, and
+   * waits while the application has a transaction open.
+   * @param {AbortSignal} [signal]
+   * @returns {Promise<void>}
+   */
+  async run(signal) {
+    if (signal !== undefined && !(signal instanceof AbortSignal))
+      throw new TypeError("signal must be an AbortSignal");
+    const rest = new Rest();
+    let trouble = "";
+    while (!signal?.aborted) {
+      let pause;
+      try {
+        let busyMs = 0;
+        for (const consumer of this.#handled()) {
+          const leftMs = rest.leftMs();
+          if (leftMs > 0)
+            await sleep(leftMs);
+          if (signal?.aborted) // the application may have closed db
+            return;
+          const begun = performance.now();
+          if (this.#step(consumer)) {
+            const tookMs = performance.now() - begun;
+            busyMs += tookMs;
+            rest.note(tookMs);
+          }
+        }
+        // Leave the write lock to the relay for as long again.
+        pause = Math.min(busyMs || POLL_MS, POLL_MS);
+        trouble = "";
+      } catch (/** @type {any} */ error) {
+        if (!isTemporary(error) && !inTransaction(this.#db))
+          throw error;
+        if (trouble !== error.message)
+          this.#log(`postbag: commands wait: ${error.message}`);
+        trouble = error.message;
+        pause = 1000;
+      }
+      await sleep(pause);
+    }
+  }
+
+  #handled() {
+    if (this.#consumers.size === 0)
+      throw new PostbagError("the inbox has no handler: call on() first");
+    return [...this.#consumers.values()];
+  }
+
+  /** @param {Consumer} consumer */
+  #step(consumer) {
+    if (inTransaction(this.#db))
+      throw new PostbagError(
+        "commands cannot be handled in an open transaction");
+    this.#recordFailure();
+    return this.#take(consumer);
+  }
+
+  /** @type {(sql: string, values?: object) => any[]} */
+  #sql(sql, values) {
+    return query(this.#db, sql, { boot: this.#boot, now_ms: Date.now(),
+      mono_ms: monoMs(), ...values });
+  }
+
+  /**
+   * No exception, because the relay may start after the application.
+   * @param {Consumer} consumer
+   */
+  #warnIfUnknown(consumer) {
+    if (consumer.knownNames?.includes(consumer.name))
+      return;
+    const names = this.#sql(CONSUMERS).map((row) => row.name);
+    if (!names.includes(consumer.name)
+        && names.join() !== consumer.knownNames?.join())
+      this.#log(`postbag: unknown consumer ${consumer.name}; the relay has: ${
+        names.join(", ") || "none yet"}`);
+    consumer.knownNames = names;
+  }
+
+  /**
+   * No exception, because the relay may be about to read a new file.
+   * @param {Consumer} consumer
+   */
+  #hasExec(consumer) {
+    const [{ yes }] = query(this.#db, HAS_EXEC, { consumer: consumer.name });
+    if (yes && !consumer.hasExec)
+      this.#log(`postbag: consumer ${consumer.name} has exec in the relay's`
+        + " file, so this handler gets no commands");
+    consumer.hasExec = Boolean(yes);
+    return consumer.hasExec;
+  }
+
+  /**
+   * Continues the last search, until a retry is due or an operator has changed
+   * a command.
+   * @param {Consumer} consumer
+   */
+  #next(consumer) {
+    const { name, bookmark: mark } = consumer, nowMs = monoMs();
+    const [queue] = this.#sql(QUEUE,
+      { consumer: name, since_ms: mark?.sinceMs ?? 0 });
+    if (mark && queue?.retry_ms)
+      mark.untilMs = Math.min(mark.untilMs, Number(queue.retry_ms));
+    if (!mark || !queue || nowMs >= mark.untilMs
+        || queue.repairs !== mark.repairs) {
+      consumer.bookmark = { repairs: queue?.repairs, sinceMs: nowMs,
+        untilMs: nowMs + BOOKMARK_MS, start: 0n };
+      return this.#sql(NEXT, { consumer: name })[0];
+    }
+    const [row] = this.#sql(NEXT_FROM, { consumer: name,
+      start: mark.start < queue.newest ? mark.start : queue.newest });
+    mark.start = row?.arrival ?? queue.newest;
+    return row;
+  }
+
+  /** @type {(consumer: Consumer) => boolean} */
+  #take(consumer) {
+    if (this.#hasExec(consumer))
+      return false;
+    if (this.#next(consumer) === undefined) { // takes no lock
+      this.#warnIfUnknown(consumer);
+      return false;
+    }
+    checkSettings(this.#db);
+    query(this.#db, GUARD);
+    const { row, attempt } = transaction(this.#db, () => {
+      const row = this.#next(consumer);
+      return { row, attempt: row ? this.#prepare(consumer, row) : undefined };
+    });
+    if (row === undefined)
+      return false;
+    if (attempt === undefined) {
+      sleepSync(FREE_MS);
+      return this.#take(consumer);
+    }
+    if (attempt.error) {
+      this.#failed = attempt;
+    } else {
+      this.#try(attempt, row);
+      consumer.isProven ||= attempt.count === 1;
+    }
+    this.#recordFailure();
+    return true;
+  }
+
+  /**
+   * undefined if another process should get the lock first.
+   * @type {(consumer: Consumer, row: any) => Attempt | undefined}
+   */
+  #prepare(consumer, { arrival, attempts, expired }) {
+    const before = Number(attempts), found = `${arrival} ${attempts}`;
+    const [{ error }] = this.#sql(LAST_ERROR, { arrival });
+    if (error === CRASHED && consumer.awaited !== found) {
+      // The process that counted this attempt may be alive, if its commit
+      // stalled until the retry was due.
+      consumer.awaited = found;
+      return undefined;
+    }
+    const attempt = { consumer, arrival, stored: before, count: before,
+      wasLocked: error.includes("is locked") };
+    if (before >= consumer.maxAttempts)
+      return { ...attempt, status: "failed",
+        error: `${CRASHED}, and it was the last attempt` };
+    if (expired)
+      return { ...attempt, status: "expired", error: EXPIRED };
+    const count = before + 1;
+    if (consumer.isProven && before === 0 && consumer.maxAttempts > 1)
+      return { ...attempt, count };
+    // A crash leaves no record, so count the attempt first.  This costs a
+    // sync, which the case above saves for nearly all commands.
+    this.#sql(PUT_OFF, { arrival, attempts: count, error: CRASHED,
+      delay_ms: backoffMs(consumer, count) });
+    return { ...attempt, stored: count, count };
+  }
+
+  /** @type {(attempt: Attempt, row: any) => void} */
+  #try(attempt, row) {
+    let ageMs;
+    try {
+      transaction(this.#db, () => {
+        ageMs = this.#ageMs(attempt);
+        if (ageMs !== undefined)
+          this.#handle(attempt, row);
+      });
+    } catch (/** @type {any} */ cause) {
+      const error = !replyErrors.has(cause) ? cause : new OwnReject(
+        `the reply cannot be encoded: ${cause.message ?? cause}`);
+      attempt.error = String(error?.message || error);
+      // A handler that uses a second connection waits for its own lock.
+      const isStuck = attempt.wasLocked
+        && (ageMs ?? 0) > attempt.consumer.retryCapMs
+        && /BUSY/.test(`${codeOf(error)}${codeOf(error?.cause)}`);
+      if (error instanceof Reject && !(error instanceof OwnReject))
+        attempt.reason = String(error.message);
+      if (error instanceof Reject)
+        attempt.status = "rejected";
+      else if (isTemporary(error) && !isStuck)
+        attempt.isTemporary = true;
+      else if (attempt.count >= attempt.consumer.maxAttempts)
+        attempt.status = "failed";
+      this.#failed = attempt;
+    }
+    if (inTransaction(this.#db))
+      this.#abandon(attempt);
+  }
+
+  /**
+   * While an iterator is open, better-sqlite3 refuses even ROLLBACK.
+   * Only the handler can close it, so release the write lock and give up.
+   * @param {Attempt} attempt
+   */
+  #abandon(attempt) {
+    attempt.error = "the handler left an iterator open";
+    this.#db.unsafeMode?.(true);
+    try {
+      this.#db.exec("ROLLBACK");
+      this.#recordFailure();
+    } catch {
+      // The iterator's snapshot can be too old to write.  As after a crash,
+      // the next process counts its attempts in advance.
+    } finally {
+      this.#db.unsafeMode?.(false);
+    }
+    throw new PostbagError(
+      `consumer ${attempt.consumer.name}: ${attempt.error}`);
+  }
+
+  /**
+   * undefined if another process has taken the command meanwhile.
+   * @param {Attempt} attempt
+   */
+  #ageMs({ arrival, stored }) {
+    const [row] = this.#sql(AGE, { arrival, stored });
+    return row === undefined ? undefined : Number(row.ms);
+  }
+
+  /** @type {(attempt: Attempt, row: any) => void} */
+  #handle(attempt, row) {
+    const payload = Buffer.from(row.payload ?? "");
+    const result = call(this.#db, attempt.consumer.handler, {
+      id: types.isUint8Array(row.id) ? Buffer.from(row.id) : row.id,
+      source: row.source, topic: row.topic, name: commandName(row.topic ?? ""),
+      payload, contentType: row.content_type,
+      headers: JSON.parse(row.headers ?? "{}"),
+      key: row.key, keyVersion: row.key_version,
+      previousVersion: row.previous_version, responseTopic: row.response_topic,
+      attempt: attempt.count, json: () => fromJson(payload),
+      arguments: () => argumentsIn(payload),
+    });
+    let answer = null, reply = null;
+    if (result !== undefined && result !== null) {
+      const { columns } = result instanceof Reply ? result : new Reply(result);
+      answer = columns.payload;
+      if (typeof answer === "string" && answer.includes("\0"))
+        answer = Buffer.from(answer); // the relay refuses NUL in text
+      if (row.response_topic !== null)
+        reply = this.#keepReply(attempt, { ...columns, payload: answer });
+    }
+    this.#sql(DONE,
+      { arrival: attempt.arrival, attempts: attempt.count, answer, reply });
+    if (payload.length + (row.headers?.length ?? 0) > REPACK_BYTES)
+      this.#sql(REPACK, { arrival: attempt.arrival });
+  }
+
+  /**
+   * Returns what to store for a repeat of the command, if anything.
+   * @type {(attempt: Attempt, columns: Reply["columns"]) => string | null}
+   */
+  #keepReply(attempt, { payload, ...fields }) {
+    const size = Buffer.byteLength(payload);
+    const most = Number(meta(this.#db, "max_payload"));
+    if (size > most)
+      throw new OwnReject(
+        `the reply has ${size} bytes; max_payload is ${most}`);
+    if (Buffer.byteLength(Object.values(fields).join("")) > MAX_REPLY_FIELDS)
+      throw new OwnReject("the reply's headers and content type exceed"
+        + ` ${MAX_REPLY_FIELDS} bytes`);
+    if (/\P{ASCII}/u.test(fields.content_type ?? ""))
+      throw new OwnReject("the reply's content type must be ASCII");
+    const reply = JSON.stringify({ ...fields, id: randomUUID() },
+      (_, value) => value ?? undefined);
+    this.#keep(attempt, payload, reply);
+    return size <= MAX_STORED_REPLY ? reply : null;
+  }
+
+  /**
+   * @type {(attempt: Attempt, answer: string | Buffer, reply: string) => void}
+   */
+  #keep({ arrival, status }, answer, reply) {
+    this.#sql(CREATE);
+    this.#sql(KEEP, { arrival, answer, reply, status: status ?? null });
+  }
+
+  /** If the storage fails here, the next step tries again. */
+  #recordFailure() {
+    const attempt = this.#failed;
+    if (attempt === undefined)
+      return;
+    const { consumer, arrival, count, status } = attempt;
+    const error = String(attempt.error).slice(0, 200).replace(CONTROL, " ");
+    const isOurs = transaction(this.#db, () => {
+      const ageMs = this.#ageMs(attempt);
+      if (ageMs === undefined)
+        return false;
+      if (status) {
+        this.#keep(attempt, "", deadReply(attempt.reason));
+        this.#sql(DEAD, { arrival, error, attempts: count });
+      } else if (attempt.isTemporary) {
+        // Without a count, the command's age makes the delay grow.
+        const { retryBaseMs, retryCapMs } = consumer;
+        this.#sql(PUT_OFF, { arrival, error, attempts: count - 1,
+          delay_ms: Math.min(Math.max(ageMs, retryBaseMs), retryCapMs) });
+      } else {
+        this.#sql(PUT_OFF, { arrival, error, attempts: count,
+          delay_ms: backoffMs(consumer, count) });
+      }
+      return true;
+    });
+    this.#failed = undefined;
+    if (isOurs)
+      this.#log(`postbag: command ${arrival} of consumer ${consumer.name} ${
+        status ? "is dead" : "will be retried"}: ${error}`);
+  }
+}
+
+module.exports = {
+  Inbox, OutboxFull, PostbagError, Reject, Reply, connect, put, readConfig,
+  transaction,
+};

@@ -1,0 +1,1457 @@
+# SPDX-License-Identifier: MIT
+"""Queue messages and handle commands in a Postbag database.
+
+`postbag relay` does the networking.  This module uses only SQL, except that
+read_config runs the `postbag` command.
+"""
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import dataclasses
+import errno
+import functools
+import inspect
+import json
+import logging
+import os
+import random
+import re
+import sqlite3
+import struct
+import subprocess
+import sys
+import threading
+import time
+import uuid
+from pathlib import Path
+from types import FrameType
+from typing import Any, Callable, Iterator, Mapping, NamedTuple, TypeVar, cast
+
+__all__ = ["Command", "Config", "Error", "Inbox", "OutboxFull", "Reject",
+           "Reply", "connect", "put", "read_config", "transaction"]
+
+_log = logging.getLogger("postbag")
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
+_SCHEMA = 2
+_MAX_STORED_REPLY = 65536
+_MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
+_MAX_REASON_BYTES = 200
+_CONFIG_TIMEOUT_S = 30
+_INSTALL_DIR = "/usr/local/bin"  # is not in cron's PATH
+_POLL_S = 0.1
+_LOCK_RETRY_S = 0.0005
+_FREE_MS = 110  # SQLite's busy handler tries only every 100 ms
+_BOOKMARK_MS = 60000
+_REPACK_BYTES = 512
+_CRASHED = "the process ended while the handler ran"
+_EXPIRED = "expired: it was valid for a shorter time than it waited"
+_FULL = "postbag: outbox is full"
+_FORKED = ("the database was open during a fork: close all connections before"
+           " you fork, and connect in each process afterwards")
+_OTHER_TASK = ("another async task has a transaction on this connection: do"
+               " not await inside a transaction")
+_OTHER_THREAD = ("another thread has a transaction on this connection: give"
+                 " each thread its own connection")
+# The bytes that SQLite locks in the database and in the -shm file.
+_SHARED_FIRST, _SHARED_BYTES, _SHM_WRITER, _SHM_IN_USE = (
+    0x40000002, 510, 120, 128)
+# Python 3.10 gives no error codes.
+_STORAGE = re.compile(
+    "database is locked|database or disk is full|disk I/O error"
+    "|attempt to write a readonly|database disk image is malformed"
+    "|unable to open database|locking protocol")
+_CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+# MQTT forbids these too, and the back end's paho-mqtt cannot parse U+FEFF.
+_NONCHARACTER = re.compile("[\ufdd0-\ufdef\ufeff%s]" % "".join(
+    chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
+_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False,
+                         ensure_ascii=False)
+_RESERVED = ("specversion id source type sequence partitionkey keyversion"
+             " replay datacontenttype data data_base64").split()
+
+# The public statements of commands.sql and replies.sql, except that attempts
+# is assigned, because an attempt may have been counted in advance.
+_NEXT = """
+SELECT arrival, source, id, topic, payload, content_type, key, key_version,
+ previous_version, response_topic, correlation_data, headers, attempts,
+ ifnull(expires_ms <= CASE WHEN boot IS :boot THEN :mono_ms - mono_ms
+  ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
+   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END, 0)
+ OR ifnull(:now_ms >= 1704067200000 AND :now_ms >= 86400000 * (SELECT
+  julianday(iif(value GLOB '*[+-][0-9][0-9][0-9][0-9]', substr(upper(value),
+  -2, -99) || ':' || substr(value, -2), upper(value))) - 2440587.5
+  FROM json_each(iif(json_valid(headers),
+  headers, NULL)) WHERE key = 'expirytime' AND value LIKE '____-__-___%:%'), 0)
+ AS expired
+FROM inbox AS i
+WHERE consumer = :consumer AND state IN ('due', 'deferred') AND state = 'due'
+AND (due_ms IS NULL OR due_ms <= :mono_ms OR due_ms > :mono_ms + 86400000
+ OR due_boot IS NOT :boot)
+AND (key IS NULL OR NOT EXISTS (SELECT 1 FROM inbox AS e
+ WHERE e.consumer = :consumer AND e.state IN ('due', 'deferred')
+ AND e.state = 'due' AND e.arrival < i.arrival AND e.key = i.key))
+ORDER BY arrival LIMIT 1"""
+_CREATE = """
+CREATE TABLE IF NOT EXISTS inbox_reply(n INTEGER PRIMARY KEY,
+ total INTEGER NOT NULL, arrival INTEGER NOT NULL, consumer TEXT NOT NULL,
+ id ANY NOT NULL, response_topic TEXT NOT NULL, correlation_data BLOB,
+ headers TEXT, status TEXT, is_allowed INTEGER NOT NULL DEFAULT 0,
+ kept_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER, reply TEXT NOT NULL,
+ payload ANY NOT NULL) STRICT"""
+_KEEP = """
+INSERT INTO inbox_reply(total, arrival, consumer, id, response_topic,
+ correlation_data, headers, status, kept_ms, boot, mono_ms, reply, payload)
+SELECT ifnull((SELECT total FROM inbox_reply ORDER BY n DESC LIMIT 1), 0)
+ + length(CAST(:answer AS BLOB)) + ifnull(length(CAST(headers AS BLOB)), 0),
+ arrival, consumer, id, response_topic, correlation_data, headers, :status,
+ :now_ms, :boot, :mono_ms, :reply, :answer
+FROM inbox
+WHERE arrival = :arrival AND state = 'due' AND response_topic IS NOT NULL"""
+_DONE = """
+UPDATE inbox SET state = 'done', payload = NULL, content_type = NULL,
+ response_topic = NULL, correlation_data = NULL, headers = NULL,
+ expires_ms = NULL, due_boot = NULL, due_ms = NULL, processed_ms = :now_ms,
+ boot = :boot, mono_ms = :mono_ms, attempts = :attempts, error = NULL,
+ result = iif(:reply IS NULL, NULL, :answer), reply = :reply
+WHERE arrival = :arrival"""
+_PUT_OFF = """
+UPDATE inbox SET attempts = :attempts, due_boot = :boot,
+ due_ms = :mono_ms + :delay_ms, error = :error
+WHERE arrival = :arrival"""
+_DEAD = """
+UPDATE inbox SET state = 'dead', processed_ms = :now_ms,
+ attempts = :attempts, due_boot = NULL, due_ms = NULL, error = :error
+WHERE arrival = :arrival"""
+_NEXT_FROM = _NEXT.replace("ORDER BY", "AND arrival >= :start ORDER BY")
+# No row if the queue is short, or has commands that may become due unnoticed.
+_QUEUE = """
+SELECT (SELECT value FROM outbox_meta WHERE key = 'inbox_repairs') AS repairs,
+ (SELECT ifnull(max(arrival), 0) FROM inbox WHERE consumer = :consumer
+  AND state IN ('due', 'deferred')) AS newest,
+ (SELECT min(due_ms) FROM inbox WHERE consumer = :consumer AND due_boot = :boot
+  AND due_ms > :since_ms AND state IN ('due', 'deferred')) AS retry_ms
+FROM inbox_sum WHERE open_rows > 64 AND NOT EXISTS
+ (SELECT 1 FROM inbox WHERE consumer = :consumer AND state = 'deferred')"""
+# A row that shrinks keeps its page, unless its key is assigned.
+_REPACK = """
+UPDATE inbox SET arrival = arrival
+WHERE arrival = :arrival AND arrival < (SELECT max(arrival) FROM inbox)"""
+_PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))"
+_AGE = """
+SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
+FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored"""
+_LAST_ERROR = "SELECT ifnull(error, '') FROM inbox WHERE arrival = :arrival"
+_CONSUMERS = """
+SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' ORDER BY 1"""
+_HAS_EXEC = """
+SELECT min(j.value = 'exec') FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = :consumer"""
+_META = """
+SELECT value FROM outbox_meta WHERE key = :key"""
+# SQL can set last_insert_rowid only by an insert.  A table in the file would
+# cost a page per commit, and creating a TEMP table aborts running SELECTs.
+_ATTACH = "ATTACH ':memory:' AS postbag_client"
+_CREATE_ROWID = (
+    "CREATE TABLE postbag_client.postbag_rowid(one UNIQUE)",
+    "CREATE TABLE postbag_client.postbag_saved(one PRIMARY KEY, saved)"
+    " WITHOUT ROWID")
+_SAVE_ROWID = """
+REPLACE INTO postbag_client.postbag_saved VALUES (1, last_insert_rowid())"""
+_RESTORE_ROWID = """
+REPLACE INTO postbag_client.postbag_rowid(rowid, one)
+VALUES ((SELECT saved FROM postbag_client.postbag_saved), 1)"""
+
+
+class Error(Exception):
+    """Postbag refuses the database, the call or the message."""
+
+
+class OutboxFull(Error):
+    """There is no room for the message now."""
+
+
+class _Locked(Error, sqlite3.OperationalError):
+    """Another thread has kept the connection for the whole busy timeout."""
+
+
+class Reject(Exception):
+    """Raise this in a handler to make the command dead without a retry.
+
+    Its text is sent to the command's sender as the reason.
+    """
+
+
+class _OwnReject(Reject):
+    """The client rejects the command, so the sender gets no reason."""
+
+
+class Config(NamedTuple):
+    """The device's name and the path of its database."""
+
+    name: str
+    db: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Command:
+    """A received command."""
+
+    id: str | bytes
+    """Identifies the command within its source. The relay's options `identity`
+    and `no_identity` decide where it comes from."""
+    source: str
+    """The issuer of the id. It is empty if that is unknown."""
+    topic: str
+    """The topic on which the command arrived."""
+    payload: bytes
+    """The bytes as received. `arguments()` parses them."""
+    content_type: str | None
+    """The payload's MIME type, if the sender gave one."""
+    headers: dict[str, Any]
+    """The user properties."""
+    key: str | None
+    """The property `partitionkey`. Commands with one key run in order."""
+    key_version: int | None
+    """The property `keyversion`."""
+    previous_version: int | None
+    """The version that was last accepted for the key."""
+    response_topic: str | None
+    """Where the reply goes. With None, no reply is sent."""
+    attempt: int
+    """The number of this attempt, from 1."""
+
+    @property
+    def name(self) -> str:
+        """What follows /cmd/ in the topic, or else the topic's last level."""
+        rest = (self.topic or "").split("/", 1)[-1]
+        _, found, name = rest.partition("/cmd/")
+        return name if found else rest.rpartition("/")[2]
+
+    def json(self) -> Any:
+        """Return the parsed payload, or raise Reject if it is not JSON."""
+        try:
+            return json.loads(self.payload)
+        except (ValueError, RecursionError) as error:
+            raise Reject(f"not understood as JSON: {error}") from error
+
+    def arguments(self) -> Any:
+        """Like json(), but without the envelope of MQTT 3.1.1."""
+        value = self.json()
+        if not (isinstance(value, dict) and "specversion" in value):
+            return value
+        data = value.get("data")
+        if not isinstance(data, str):
+            return data
+        text = data.encode(errors="replace")
+        return dataclasses.replace(self, payload=text).json()
+
+
+@dataclasses.dataclass(frozen=True)
+class Reply:
+    """A handler's result, if it needs more than a payload."""
+
+    payload: object
+    content_type: str | None = None
+    headers: Mapping[str, str | int | float] | None = None
+
+
+@functools.cache
+def _boot_id() -> bytes:
+    return uuid.UUID(
+        Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
+
+
+@functools.cache
+def _namespace_offset_s() -> float:
+    """How far a time namespace sets CLOCK_BOOTTIME ahead of the host's."""
+    try:
+        words = Path("/proc/self/timens_offsets").read_text().split()
+        return int(words[4]) + int(words[5]) / 1e9
+    except (OSError, IndexError):  # a kernel without time namespaces
+        return 0
+
+
+def _mono_ms() -> int:
+    return int((time.clock_gettime(time.CLOCK_BOOTTIME)
+                - _namespace_offset_s()) * 1000)
+
+
+@functools.cache
+def _clock_probe() -> Callable[[], bool]:
+    """Return a function that is true while the clock is not synchronized."""
+    try:
+        import ctypes
+        libc = ctypes.CDLL(None)
+        adjtimex = libc.adjtimex
+    except (ImportError, OSError, AttributeError):  # a minimal Python
+        return lambda: False
+    get_dumpable, set_dumpable, get_seccomp = 3, 4, 21
+    time_error, wait_all = 5, 0x40000000
+    pll, nano, no_estimate_us = 0x1, 0x2000, 16000000
+    timex = ctypes.c_long * 128  # all zero: only read the state
+    if libc.prctl(get_seccomp, 0, 0, 0, 0) > 0:
+        # The filter may kill for this call, so a child tries it first.  The
+        # child runs no Python, sends no SIGCHLD and leaves no core dump.
+        stack = ctypes.create_string_buffer(65536)
+        dumpable = libc.prctl(get_dumpable, 0, 0, 0, 0)
+        libc.prctl(set_dumpable, 0, 0, 0, 0)
+        child = libc.clone(adjtimex, ctypes.byref(stack, 32768), 0, timex())
+        libc.prctl(set_dumpable, dumpable, 0, 0, 0)
+        if child < 0 or not 0 <= os.waitstatus_to_exitcode(
+                os.waitpid(child, wait_all)[1]) <= time_error:
+            return lambda: False
+
+    def is_unsynced() -> bool:
+        state = timex()
+        if adjtimex(state) != time_error:
+            return False
+        # BusyBox's ntpd, as in port/linux/clock_state.c.  After five words
+        # comes the status, and the last of them is the estimated error.
+        status = ctypes.c_int.from_buffer(
+            state, 5 * ctypes.sizeof(ctypes.c_long)).value
+        return bool(status & (pll | nano) != pll or state[4] < no_estimate_us)
+    return is_unsynced
+
+
+@functools.lru_cache(maxsize=1)  # the puts of one millisecond share the result
+def _boot_mark(is_unsynchronized: Callable[[], bool],
+               mono_ms: int) -> tuple[bytearray, int]:
+    """A ninth byte of 0 asks the triggers to check the disk's room.  A tenth
+    says that the clock is synchronized.  A bytearray binds fastest."""
+    mark = bytes(1 if is_unsynchronized() else 2)
+    return bytearray(_boot_id()[:8] + mark), mono_ms
+
+
+def _boot_columns() -> tuple[bytearray | None, int | None]:
+    """Return boot and mono_ms."""
+    try:
+        _boot_id()
+    except OSError:  # without /proc, the row is like one from plain SQL
+        return None, None
+    return _boot_mark(_clock_probe(), _mono_ms())
+
+
+def _unwrap(db: Any) -> Any:
+    """Return the driver's connection behind one of Django or SQLAlchemy."""
+    if type(db) in (sqlite3.Connection, _Connection, _Padded) or (
+            inspect.iscoroutinefunction(getattr(db, "commit", None))):
+        return db
+    if hasattr(db, "in_atomic_block"):  # Django
+        db.ensure_connection()
+        db.validate_no_broken_transaction()
+        return db.connection
+    if hasattr(db, "get_bind"):  # a Session
+        db = db.connection()
+    elif not hasattr(db, "exec_driver_sql"):
+        return db
+    elif hasattr(db, "commit") and not db.in_transaction():
+        db.begin()  # as execute() does; otherwise commit() would do nothing
+    if not db.in_transaction():
+        raise Error("put needs a transaction: use SQLAlchemy's begin()")
+    return db.connection.driver_connection
+
+
+def _is_in_task() -> bool:
+    try:
+        return ("asyncio" in sys.modules
+                and sys.modules["asyncio"].current_task() is not None)
+    except (AttributeError, RuntimeError):
+        return False
+
+
+def _check_connection(db: Any) -> None:
+    """Accepts other drivers that behave like sqlite3."""
+    if not isinstance(db, sqlite3.Connection):
+        kind = f"{type(db).__module__}.{type(db).__name__}"
+        if (inspect.iscoroutinefunction(getattr(db, "commit", None))
+                or getattr(db, "is_async", False)):
+            raise TypeError(f"db must not be async, but it is {kind}")
+        if not isinstance(getattr(db, "in_transaction", None), bool):
+            raise TypeError(
+                f"db must be an sqlite3 connection, not {kind}; with Django or"
+                " SQLAlchemy, call only put, in their own transaction")
+    elif isinstance(db, _Connection) and db.process != os.getpid():
+        raise Error(_FORKED)
+
+
+def _check_can_begin(db: sqlite3.Connection) -> None:
+    _check_connection(db)
+    if getattr(db, "autocommit", None) is False:
+        raise Error("with autocommit=False a transaction is always open: put"
+                    " inside `with db:`, or use postbag.connect()")
+
+
+def _begins_implicitly(db: sqlite3.Connection) -> bool:
+    """Does the driver begin a transaction before an INSERT?"""
+    return (not isinstance(getattr(db, "autocommit", None), bool)
+            and getattr(db, "isolation_level", None) is not None)
+
+
+def _check_function(name: str, value: object) -> None:
+    if (not callable(value) or inspect.iscoroutinefunction(value)
+            or inspect.isgeneratorfunction(value)
+            or inspect.isasyncgenfunction(value)):
+        raise TypeError(f"{name} must be a plain function, not async")
+
+
+def _succeeds(db: sqlite3.Connection, sql: str, expected_error: str) -> bool:
+    try:
+        db.execute(sql)
+    except Exception as error:  # each driver has its own classes
+        if not re.search(expected_error, str(error)):
+            raise
+        return False
+    return True
+
+
+def _save_rowid(db: sqlite3.Connection) -> bool:
+    """False if the application forbids the tables that this needs."""
+    if _succeeds(db, _SAVE_ROWID, "no such table|not authorized"):
+        return True
+    # A rollback can remove the tables, but the database stays attached.
+    _succeeds(db, _ATTACH, "already in use|too many attached|not authorized")
+    for sql in _CREATE_ROWID:
+        _succeeds(db, sql, "unknown database|exists|not authorized")
+    return _succeeds(db, _SAVE_ROWID, "no such table|not authorized")
+
+
+def _rows(db: sqlite3.Connection, sql: str,
+          **values: object) -> list[sqlite3.Row]:
+    """Works with any factories of the application, and with invalid UTF-8."""
+    cursor, text_factory = db.cursor(), db.text_factory
+    cursor.row_factory = sqlite3.Row  # type: ignore[assignment]
+    db.text_factory = lambda data: data.decode(errors="surrogateescape")
+    try:
+        return cursor.execute(sql, values).fetchall()
+    finally:
+        db.text_factory = text_factory
+
+
+def _meta(db: sqlite3.Connection, key: str) -> Any:
+    return next((row[0] for row in _rows(db, _META, key=key)), None)
+
+
+def _has_file(db: sqlite3.Connection) -> bool:
+    return bool(_rows(db, "PRAGMA database_list")[0]["file"])
+
+
+def _mount_id(path: str) -> str:
+    fd = os.open(path, os.O_PATH)  # closing it keeps SQLite's locks
+    try:
+        info = Path(f"/proc/self/fdinfo/{fd}").read_text("ascii")
+    finally:
+        os.close(fd)
+    return info.partition("mnt_id:")[2].partition("\n")[0]
+
+
+def _check_mount(path: str) -> None:
+    path = os.path.realpath(path)
+    with contextlib.suppress(OSError, AttributeError):  # no /proc, no Linux
+        if _mount_id(path) != _mount_id(os.path.dirname(path)):
+            raise Error(f"{path}: a database that is mounted alone gets"
+                        " corrupted: mount the folder")
+
+
+def _check_database(db: sqlite3.Connection) -> None:
+    if _has_file(db):
+        _check_mount(_rows(db, "PRAGMA database_list")[0]["file"])
+    if sqlite3.sqlite_version_info < (3, 37):
+        raise Error(f"SQLite is {sqlite3.sqlite_version}; Postbag needs 3.37")
+    if not _rows(db, "PRAGMA table_info(outbox_meta)"):
+        raise Error("the database has no Postbag tables: run `postbag init`")
+    schema = _meta(db, "schema_oldest") or _meta(db, "schema_version")
+    if schema not in range(1, _SCHEMA + 1):
+        raise Error(f"this client cannot use Postbag schema {schema}")
+    if _rows(db, "PRAGMA journal_mode")[0][0] != "wal" and _has_file(db):
+        raise Error("the database is not in WAL mode: run `postbag init`")
+
+
+def _pragma(db: sqlite3.Connection, name: str) -> list[Any]:
+    """Works with any driver.  No rows if the application forbids it."""
+    try:
+        cursor = db.cursor()
+        if hasattr(cursor, "row_factory"):
+            cursor.row_factory = None
+        return list(cursor.execute(f"PRAGMA {name}"))
+    except Exception:  # each driver has its own classes
+        return []
+
+
+# The busy timeouts that _take_lock has switched off, by the connection's id.
+# A signal handler may begin a transaction meanwhile.
+_suspended_ms: dict[int, int] = {}
+
+
+def _busy_timeout_ms(db: sqlite3.Connection) -> int:
+    for ms, in _pragma(db, "busy_timeout"):
+        return int(ms) or _suspended_ms.get(id(db), 0)
+    return 0
+
+
+def _take_lock(db: sqlite3.Connection, execute: Callable[[str], object],
+               sql: str, timeout_ms: int) -> None:
+    """Run a statement that takes the write lock, within the busy timeout.
+    SQLite's busy handler would miss the gaps between another's commits."""
+    if not timeout_ms:
+        execute(sql)
+        return
+    deadline = time.monotonic() + timeout_ms / 1000
+    try:
+        _suspended_ms[id(db)] = timeout_ms
+        db.execute("PRAGMA busy_timeout = 0")
+        while True:
+            try:
+                execute(sql)
+                return
+            except Exception as error:  # each driver has its own classes
+                # No wait helps an unfinished SELECT whose snapshot is old.
+                if ("database is locked" not in str(error)
+                        or time.monotonic() >= deadline
+                        or getattr(error, "sqlite_errorname", "")
+                        == "SQLITE_BUSY_SNAPSHOT"):
+                    raise
+            time.sleep(_LOCK_RETRY_S)
+    finally:
+        _suspended_ms.pop(id(db), None)
+        db.execute(f"PRAGMA busy_timeout = {timeout_ms}")
+
+
+def _descriptors() -> dict[str, list[int]]:
+    """Return this process's descriptors by path, or none without /proc."""
+    found: dict[str, list[int]] = {}
+    with contextlib.suppress(OSError):
+        for name in os.listdir("/proc/self/fd"):
+            with contextlib.suppress(OSError):  # it was closed meanwhile
+                found.setdefault(os.readlink(f"/proc/self/fd/{name}"),
+                                 []).append(int(name))
+    return found
+
+
+def _is_mapped(path: str) -> bool:
+    with contextlib.suppress(OSError):
+        maps = Path("/proc/self/maps").read_bytes()
+        return any(os.fsencode(f" {path}{end}\n") in maps
+                   for end in ("", " (deleted)"))
+    return False
+
+
+def _has_lost_shm(path: str) -> bool:
+    """Was the -shm file that SQLite uses deleted, or its descriptor closed?"""
+    shm = path + "-shm"
+    # Look twice, because another thread may be closing its connection.
+    return _is_mapped(shm) and shm not in _descriptors() and _is_mapped(shm)
+
+
+@functools.lru_cache  # once in each process, unless it raises
+def _check_inherited_files(path: str, process: int) -> None:
+    """A new connection would share the -shm file of an inherited one."""
+    if _has_lost_shm(path):
+        raise Error(_FORKED)
+
+
+def _lock_shared(descriptors: list[int], start: int, size: int) -> bool:
+    """False if another process is deleting the file, or has deleted it."""
+    for fd in descriptors:
+        try:
+            import fcntl
+            fcntl.lockf(fd, fcntl.LOCK_SH | fcntl.LOCK_NB, size, start)
+            return os.fstat(fd).st_nlink > 0
+        except ImportError:  # a minimal Python
+            break
+        except OSError as error:  # otherwise it is not SQLite's descriptor
+            if error.errno in (errno.EAGAIN, errno.EACCES):
+                return False
+    return True
+
+
+def _has_write_lock(shm: int) -> bool:
+    """True also if the kernel cannot say."""
+    flock = struct.Struct("hhqqi4x")
+    try:
+        import fcntl
+        kind, *_, process = flock.unpack(fcntl.fcntl(
+            shm, fcntl.F_OFD_GETLK,
+            flock.pack(fcntl.F_RDLCK, os.SEEK_SET, _SHM_WRITER, 1, 0)))
+    except (ImportError, OSError, AttributeError):
+        return True
+    return bool(kind == fcntl.F_WRLCK and process == os.getpid())
+
+
+# For each connection's id, the process in which it has passed _guard.
+_guarded: dict[int, int] = {}
+
+
+def _guard(db: sqlite3.Connection, is_writing: bool) -> None:
+    """Make this process's commits safe from a fork, or raise Error.
+
+    A child has none of its parent's file locks.  If it has inherited an open
+    connection, SQLite believes that it has, even for new connections.  Another
+    process then seems to be the last user, and deletes the WAL.  So take the
+    locks that mark the database as in use, as port/linux/guard.c does.
+
+    `db` must have read the database, so that its descriptors stay open.
+    """
+    if _guarded.get(id(db)) == os.getpid():
+        return
+    paths = [os.fsdecode(os.path.realpath(bytes(_bytes(path))))
+             for _, _, path in _pragma(db, "database_list") if path]
+    found = _descriptors()
+    for path in paths:
+        shm = found.get(path + "-shm")
+        if shm is None:  # as with locking_mode = EXCLUSIVE
+            is_safe = not _has_lost_shm(path)
+        else:
+            is_safe = (
+                _lock_shared(found.get(path, []), _SHARED_FIRST, _SHARED_BYTES)
+                and _lock_shared(shm, _SHM_IN_USE, 1)
+                # A transaction that was open at the fork lacks this lock.
+                and (not is_writing or len(paths) > 1
+                     or _has_write_lock(shm[0])))
+        if not is_safe:
+            raise Error(_FORKED)
+    if len(_guarded) > 256:
+        _guarded.clear()
+    _guarded[id(db)] = os.getpid()
+
+
+class _Connection(sqlite3.Connection):
+    """connect() has opened and guarded this connection in `process`."""
+
+    def __init__(self, uri: str, timeout: float) -> None:
+        super().__init__(uri, timeout=timeout, uri=True, isolation_level=None)
+        self.process = os.getpid()
+
+
+class _Padded(_Connection):
+    """SQLite pads the commits of this connection."""
+
+
+def _pad(db: sqlite3.Connection) -> None:
+    """A second commit fills the last sector of the first, which has succeeded
+    whatever happens here."""
+    with contextlib.suppress(Exception):  # each driver has its own classes
+        if not isinstance(db, _Padded) and _meta(db, "sector_padding"):
+            _take_lock(db, db.executescript, _PAD, _busy_timeout_ms(db))
+
+
+def _checkpoint_pages(db: sqlite3.Connection, path: Path) -> int:
+    """While no relay checkpoints, the WAL takes up to an eighth of the free
+    space, and at most SQLite's default."""
+    disk = os.statvfs(path)
+    page_bytes: int = _rows(db, "PRAGMA page_size")[0][0]
+    return max(16, min(disk.f_bavail * disk.f_frsize // 8 // page_bytes, 1000))
+
+
+def read_config(path: str | os.PathLike[str] | None = None) -> Config:
+    """Resolve the relay's file, by default the only .ini in /etc/postbag.
+
+    This runs `postbag config`, so call it once, at the start.
+    """
+    words = ["postbag", "config", "-o", "json"]
+    if path is not None:
+        words.append(f"--config={os.fsdecode(path)}")
+    folders = os.pathsep.join([*os.get_exec_path(), _INSTALL_DIR])
+    try:
+        done = subprocess.run(words, stdin=subprocess.DEVNULL, check=False,
+                              env={**os.environ, "PATH": folders},
+                              capture_output=True, timeout=_CONFIG_TIMEOUT_S)
+    except FileNotFoundError as error:
+        raise Error("the `postbag` command is not in PATH, nor in"
+                    f" {_INSTALL_DIR}") from error
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Error(f"cannot run `postbag config`: {error}") from error
+    if done.returncode != 0:
+        said = done.stderr.decode(errors="replace").strip()
+        if 'unknown command "config"' in said:
+            said = "the `postbag` command is too old: it lacks `config`"
+        raise Error(said or f"`postbag config` has failed: {done.returncode}")
+    try:
+        found = json.loads(done.stdout)
+        return Config(found["name"], found["db"])
+    except (ValueError, LookupError, TypeError) as error:
+        raise Error("the output of `postbag config` is not understood"
+                    ) from error
+
+
+def connect(path: str | os.PathLike[str], *,
+            timeout: float = 5.0) -> sqlite3.Connection:
+    """Open an existing database.  Wait `timeout` seconds for other writers."""
+    if not os.path.exists(path):
+        raise Error(f"{path} does not exist: run `postbag init`")
+    _check_inherited_files(os.path.realpath(path), os.getpid())
+    uri = Path(path).absolute().as_uri() + "?mode=rw"
+    db = _Connection(uri, timeout)
+    try:
+        _check_database(db)
+        if _meta(db, "sector_padding"):
+            db.close()
+            db = _Padded(uri + "&psow=0", timeout)
+        db.execute("PRAGMA synchronous = FULL")
+        pages = _checkpoint_pages(db, Path(path))
+        db.execute(f"PRAGMA wal_autocheckpoint = {pages}")
+        _save_rowid(db)
+        _meta(db, "schema_version")  # opens the WAL
+        _guarded.pop(id(db), None)  # a closed connection may have had this id
+        _guard(db, is_writing=False)
+    except BaseException:
+        db.close()
+        raise
+    return db
+
+
+class _Turn:
+    """One thread's or task's use of a connection, for a `with` block.
+
+    The threads that share a connection get their turns in order.  A block
+    inside another, also in a task that it has started, has an inner turn.
+    """
+
+    changed = threading.Condition()
+    queue: list[_Turn] = []  # of all connections, open or waiting
+    entered = contextvars.ContextVar[tuple["_Turn", ...]](
+        "postbag", default=())
+
+    def __init__(self, db: sqlite3.Connection,
+                 frame: FrameType | None) -> None:
+        self.db = db
+        self.frame = frame  # runs the block
+        self.process, self.thread = os.getpid(), threading.get_ident()
+        self.is_task = _is_in_task()
+        self.is_open = False
+        self.older_threads: list[threading.Thread] = []
+        self.timeout_ms: int | None = None  # for the threads that wait
+
+    @classmethod
+    def after_fork(cls) -> None:
+        cls.changed = threading.Condition()
+
+    @classmethod
+    def open_turns(cls, db: sqlite3.Connection) -> list[_Turn]:
+        turns = [turn for turn in cls.queue[:]
+                 if turn.db is db and turn.is_open]
+        if turns and turns[0].process != os.getpid():
+            raise Error(_FORKED)
+        return turns
+
+    @classmethod
+    def check_put(cls, db: sqlite3.Connection) -> None:
+        """A suspended generator hands its transaction to whichever thread
+        goes on with the work, as FastAPI's dependencies do."""
+        for turn in cls.open_turns(db)[-1:]:
+            if (not turn.has_caller() and not turn.has_started_caller()
+                    and (turn.is_task or turn.is_running())):
+                raise Error(_OTHER_THREAD + ", or its own transaction()")
+
+    def has_started_caller(self) -> bool:
+        """A thread that began during the block is taken to work for it."""
+        return threading.current_thread() not in self.older_threads
+
+    def is_running(self) -> bool:
+        frame = sys._current_frames().get(self.thread)
+        while frame is not None and frame is not self.frame:
+            frame = frame.f_back
+        return frame is not None
+
+    def has_caller(self) -> bool:
+        """Is the caller inside this block?  Raises if it cannot wait."""
+        if self in self.entered.get():
+            return True
+        if self.thread != threading.get_ident():
+            return False
+        if self.is_running():
+            return True
+        if self.is_task:
+            raise Error(_OTHER_TASK)
+        return False
+
+    def _wait(self) -> None:
+        """Leaves the connection alone, because another thread is using it."""
+        begun = time.monotonic()
+        while True:
+            turns = self.open_turns(self.db)
+            # Compare threads, because a signal handler may interrupt a wait.
+            if turns[-1].has_caller() if turns else self.thread == next(
+                    turn.thread for turn in self.queue
+                    if turn.db is self.db and turn.process == self.process):
+                return
+            limit_ms = turns[0].timeout_ms if turns else None
+            if limit_ms is not None and (
+                    time.monotonic() - begun >= limit_ms / 1000):
+                raise _Locked(f"database is locked: {_OTHER_THREAD}")
+            self.changed.wait(_POLL_S)
+
+    def __enter__(self) -> _Turn:
+        try:
+            with self.changed:
+                self.queue.append(self)
+                if len(self.queue) > 1:
+                    self._wait()
+                self.older_threads = threading.enumerate()
+                self.is_open = True
+            self.entered.set((*self.entered.get(), self))
+            self.timeout_ms = _busy_timeout_ms(self.db)
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        if self.process != os.getpid():
+            return  # the connection stays refused in the child
+        with self.changed:
+            self.is_open, self.frame = False, None
+            if self in self.queue:
+                self.queue.remove(self)
+            if self.queue:
+                self.changed.notify_all()
+        self.entered.set(
+            tuple([turn for turn in self.entered.get() if turn.is_open]))
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_Turn.after_fork)
+
+
+@contextlib.contextmanager
+def _transaction(db: sqlite3.Connection,
+                 frame: FrameType | None) -> Iterator[sqlite3.Connection]:
+    _check_can_begin(db)
+    with _Turn(db, frame) as turn:
+        nested = db.in_transaction
+        # The savepoint is missing from a transaction that the driver began
+        # later.
+        has_savepoint = nested or _begins_implicitly(db)
+        if not nested:
+            _take_lock(db, db.execute, "BEGIN IMMEDIATE", turn.timeout_ms or 0)
+        if has_savepoint:
+            db.execute("SAVEPOINT postbag")
+        try:
+            if not nested:
+                _guard(db, is_writing=True)
+            yield db
+            if _Turn.open_turns(db)[-1:] != [turn]:
+                raise Error(_OTHER_TASK)
+            if not db.in_transaction or (has_savepoint and not _succeeds(
+                    db, "RELEASE postbag", "no such savepoint")):
+                raise Error("the transaction ended inside its block, for"
+                            " example by commit() or executescript()")
+            if not nested:
+                db.execute("COMMIT")
+                _pad(db)
+        except BaseException:
+            if turn.process != os.getpid():
+                raise  # the transaction is the parent's
+            # An inner block that is still open has the newest savepoint.
+            if nested and _Turn.open_turns(db)[-1:] == [turn] and _succeeds(
+                    db, "ROLLBACK TO postbag", "no such savepoint"):
+                db.execute("RELEASE postbag")
+            elif db.in_transaction:  # a storage error may have ended it
+                db.execute("ROLLBACK")
+            raise
+
+
+class _Transaction:
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._db = db
+        self._block: Any = None
+
+    def __enter__(self) -> sqlite3.Connection:
+        if self._block is not None:
+            raise Error("call transaction() again for each `with`")
+        self._block = _transaction(self._db, sys._getframe(1))
+        self._block.__enter__()
+        return self._db
+
+    def __exit__(self, *error: Any) -> None:
+        self._block.__exit__(*error)
+
+    def __call__(self, body: _Function) -> _Function:
+        _check_function("the transaction's body", body)
+
+        @functools.wraps(body)
+        def in_transaction(*values: object, **named: object) -> object:
+            with _Transaction(self._db):
+                return body(*values, **named)
+        return cast(_Function, in_transaction)
+
+
+def transaction(db: sqlite3.Connection) -> _Transaction:
+    """Commit the block, or roll it back if it raises.  Blocks may nest.
+    Threads that share `db` wait for each other, up to its busy timeout."""
+    return _Transaction(db)
+
+
+def _text(name: str, value: object) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f"{name} must be a str, not {type(value).__name__}")
+    if _CONTROL.search(value):
+        raise ValueError(f"{name} has a control character or a surrogate")
+    return value
+
+
+def _integer(name: str, value: object, least: int, most: int) -> int:
+    if not isinstance(value, int) or isinstance(value, bool):
+        raise TypeError(f"{name} must be an int, not {type(value).__name__}")
+    if not least <= value <= most:
+        raise ValueError(f"{name} must be {least}..{most}")
+    return value
+
+
+def _json(name: str, value: object) -> str:
+    try:
+        return _JSON.encode(value)
+    except (TypeError, ValueError) as error:
+        raise TypeError(f"{name} cannot be sent as JSON: {error}") from None
+
+
+def _content(payload: object, content_type: object,
+             headers: object) -> dict[str, Any]:
+    """The columns that messages and replies share, if they have a value."""
+    if payload is None:
+        raise TypeError("payload must not be None")
+    if isinstance(payload, (bytes, bytearray, memoryview)):
+        payload = bytes(payload)
+    elif not isinstance(payload, str):
+        payload = _json("payload", payload)
+        if content_type is None:
+            content_type = "application/json"
+    columns = {"payload": payload}
+    if content_type is not None:
+        columns["content_type"] = _text("content_type", content_type)
+    if headers is not None:
+        if not isinstance(headers, Mapping):
+            raise TypeError("headers must be a dict")
+        for name, value in headers.items():
+            if _text("a name in headers", name) in _RESERVED:
+                raise ValueError(f"headers must not have the name {name}")
+            if not isinstance(value, (int, float)):
+                _text(f"headers[{name!r}]", value)
+        columns["headers"] = _json("headers", dict(headers))
+    return columns
+
+
+def _id_bytes(value: object) -> bytes | bytearray:
+    if value is None:  # uuid.uuid4(), without the cost of a UUID object
+        new = bytearray(os.urandom(16))
+        new[6], new[8] = new[6] & 0x0f | 0x40, new[8] & 0x3f | 0x80
+        return new
+    if isinstance(value, bytes) and len(value) == 16:
+        return bytes(value)
+    if isinstance(value, (str, uuid.UUID)):
+        with contextlib.suppress(ValueError):
+            return uuid.UUID(str(value)).bytes
+    raise ValueError("id must be a UUID, as a string or as 16 bytes")
+
+
+def _id_text(value: bytes | bytearray) -> str:
+    x = value.hex()
+    return f"{x[:8]}-{x[8:12]}-{x[12:16]}-{x[16:20]}-{x[20:]}"
+
+
+@functools.cache
+def _insert(*columns: str) -> str:
+    """Binding NULL is slow, so a put names only the columns that it sets."""
+    return (f"INSERT INTO outbox({', '.join(columns)}, boot, mono_ms)"
+            f" VALUES ({'?, ' * len(columns)}?, ?)")
+
+
+def put(db: Any, topic: str, payload: object, *,
+        id: str | bytes | uuid.UUID | None = None,
+        key: str | None = None,
+        key_version: int | None = None,
+        type: str | None = None,
+        content_type: str | None = None,
+        headers: Mapping[str, str | int | float] | None = None,
+        priority: int = 0,
+        retain: bool = False,
+        dest: str | None = None,
+        ttl_ms: int | None = None,
+        coalesce: str | None = None) -> str:
+    """Queue a message in the open transaction, and return its id.
+
+    Args:
+        db: A connection of sqlite3, Django or SQLAlchemy, or a Session.
+        topic: The MQTT topic, without `+` or `#`.
+        payload: A str or bytes is sent as it is, and any other value as JSON.
+        id: The message's UUID. The default is a random one.
+        key: Messages with the same key and priority are first sent in commit
+            order.
+        key_version: Your counter within the key, from 1, by which a receiver
+            detects gaps and old messages.
+        type: The event type, such as `com.example.reading`.
+        content_type: The payload's MIME type. It defaults to
+            `application/json` if `put` encodes the payload.
+        headers: Further CloudEvents attributes and user properties, such as
+            `traceparent`.
+        priority: 0 is bulk, and 1 to 3 are urgent. The highest goes first.
+        retain: Whether the broker keeps the message for later subscribers.
+        dest: The name of one destination. The default is all of them.
+        ttl_ms: The time to live, counted from the put. An expired message is
+            dropped and recorded as lost. The default is no limit.
+        coalesce: A name for messages of which only the newest matters. While
+            this message is unsent, a newer one with the same name, key and
+            priority replaces it, if that has the same `dest` or none.
+
+    Raises:
+        OutboxFull: There is no room for the message now.
+        Error: There is no transaction, or the database refuses the message.
+        TypeError: An argument has the wrong type.
+        ValueError: An argument has an invalid value.
+    """
+    row: dict[str, object] = {}
+    if key is not None:
+        row["key"] = _text("key", key)
+    if type is not None:
+        row["type"] = _text("type", type)
+    if dest is not None:
+        row["dest"] = _text("dest", dest)
+    if coalesce is not None:
+        row["coalesce"] = _text("coalesce", coalesce)
+    if key_version is not None:
+        row["key_version"] = _integer("key_version", key_version,
+                                      -2**63, 2**63 - 1)
+    if ttl_ms is not None:
+        row["ttl_ms"] = _integer("ttl_ms", ttl_ms, 1, 2**63 - 1)
+    if not isinstance(retain, bool):
+        raise TypeError("retain must be a bool")
+    if retain:
+        row["retain"] = 1
+    row["id"] = message_id = _id_bytes(id)
+    row |= _content(payload, content_type, headers)
+    row["topic"] = _text("topic", topic)
+    if _integer("priority", priority, 0, 3):
+        row["priority"] = priority
+    is_checked = isinstance(db, _Connection) and db.process == os.getpid()
+    if not is_checked:
+        db = _unwrap(db)
+        _check_connection(db)
+    if _Turn.queue:
+        _Turn.check_put(db)
+    if not db.in_transaction and not _begins_implicitly(db):
+        raise Error("put needs a transaction: use your framework's, or without"
+                    " one `with postbag.transaction(db):`")
+    is_saved = _save_rowid(db)
+    try:
+        db.execute(_insert(*row), (*row.values(), *_boot_columns()))
+    except sqlite3.IntegrityError as error:
+        kind = OutboxFull if str(error).startswith(_FULL) else Error
+        raise kind(str(error)) from error
+    except sqlite3.OperationalError as error:
+        if not _is_temporary(error):
+            _check_database(db)
+        raise
+    if is_saved:
+        db.execute(_RESTORE_ROWID)
+    if not is_checked:
+        _guard(db, is_writing=True)
+    return _id_text(message_id)
+
+
+def _is_temporary(error: BaseException | None) -> bool:
+    """Is the storage or a full outbox to blame, and not the command?"""
+    return any(
+        isinstance(cause, (sqlite3.Error, OutboxFull))
+        and (str(cause).startswith(_FULL) or _STORAGE.match(str(cause)))
+        for cause in (error, error and error.__cause__))
+
+
+def _bytes(value: str | bytes) -> bytes:
+    if isinstance(value, str):
+        return value.encode(errors="surrogateescape")
+    return value
+
+
+def _call(db: sqlite3.Connection, handler: Callable[[Command], object],
+          command: Command) -> object:
+    """Call the handler, and keep it from ending the transaction."""
+    denied = False
+
+    def authorize(action: int, *_: object) -> int:
+        nonlocal denied
+        if action != sqlite3.SQLITE_TRANSACTION:
+            return sqlite3.SQLITE_OK
+        denied = True
+        return sqlite3.SQLITE_DENY
+
+    db.set_authorizer(authorize)
+    try:
+        result = handler(command)
+    except Exception as error:
+        if denied and not _is_temporary(error):
+            raise Error("a handler must not begin, commit or roll back, or use"
+                        " executescript() or `with db:`") from error
+        if db.in_transaction or _is_temporary(error):
+            raise
+    finally:
+        if sys.version_info >= (3, 11):
+            db.set_authorizer(None)
+        else:
+            db.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
+    if not db.in_transaction:
+        # Its later writes have committed, so a retry would repeat them.
+        raise _OwnReject("the transaction ended while the handler ran")
+    return result
+
+
+def _encode_reply(result: object) -> tuple[str | bytes, dict[str, Any]]:
+    """Return the payload and the other columns.  The handler has succeeded,
+    so an error here must not make it run again."""
+    if inspect.isawaitable(result):
+        raise _OwnReject("the handler returned a coroutine; it must not be"
+                         " async")
+    reply = result if isinstance(result, Reply) else Reply(result)
+    try:
+        fields = _content(reply.payload, reply.content_type, reply.headers)
+        answer = fields.pop("payload")
+        if isinstance(answer, str):
+            encoded = answer.encode()  # refuses a lone surrogate
+            if "\0" in answer:
+                answer = encoded  # the relay refuses NUL in text
+    except Exception as error:
+        raise _OwnReject(f"the reply cannot be encoded: {error}") from error
+    return answer, fields
+
+
+def _dead_reply(reason: str) -> str:
+    """Return the column `reply`, with a reason that MQTT can always carry."""
+    if not reason:
+        return "{}"
+    text = _NONCHARACTER.sub(" ", _CONTROL.sub(" ", reason))
+    text = text.encode()[:_MAX_REASON_BYTES].decode(errors="ignore")
+    return _json("reply", {"headers": _json("headers", {"reason": text})})
+
+
+@dataclasses.dataclass
+class _Bookmark:
+    """The commands before `start` wait for a retry, or behind one."""
+
+    repairs: int | None = None
+    since_ms: int = 0
+    until_ms: int = 0
+    start: int = 0
+
+
+@dataclasses.dataclass
+class _Consumer:
+    name: str
+    handler: Callable[[Command], object]
+    max_attempts: int
+    retry_base_ms: int
+    retry_cap_ms: int
+    is_proven: bool = False  # a first attempt has ended without a crash
+    known_names: list[str] | None = None
+    has_exec: bool = False
+    awaited: tuple[int, int] | None = None  # a command's arrival and attempts
+    bookmark: _Bookmark = dataclasses.field(default_factory=_Bookmark)
+
+    def backoff_ms(self, attempts: int) -> int:
+        most = min(self.retry_base_ms << min(attempts - 1, 32),
+                   self.retry_cap_ms)
+        return random.randint(most // 2, most)
+
+
+@dataclasses.dataclass
+class _Attempt:
+    consumer: _Consumer
+    arrival: int
+    stored: int  # the row's attempts; another value means another process
+    count: int  # what attempts becomes if this one counts
+    error: str = ""
+    status: str = ""  # rejected, failed or expired, if the command is dead
+    reason: str = ""  # the text of the handler's Reject
+    is_temporary: bool = False
+    was_locked: bool = False  # the previous attempt met a lock
+
+
+@dataclasses.dataclass
+class _Rest:
+    """The rule of src/db/rest.h: a loop that has spent 150 ms of one second in
+    slow transactions begins none at the start of the next.  The seconds are
+    those since boot, so all loops leave the write lock free together."""
+
+    slow_ms: float = 0
+    from_ms: float = 0
+    until_ms: float = 0
+
+    def note(self, took_ms: float) -> None:
+        if took_ms <= 5:
+            return
+        now_ms = _mono_ms()
+        from_ms = (now_ms - took_ms) // 1000 * 1000 + 1000
+        if from_ms != self.from_ms:
+            self.from_ms, self.slow_ms = from_ms, 0
+        self.slow_ms += took_ms
+        if self.slow_ms >= 150:  # other loops may have to finish first
+            others_ms = min(3 * took_ms, 200)
+            self.until_ms = max(from_ms + others_ms, now_ms) + _FREE_MS
+
+    def left_ms(self) -> float:
+        now_ms = _mono_ms()
+        return max(self.until_ms - now_ms, 0) if now_ms >= self.from_ms else 0
+
+
+class Inbox:
+    """Runs handlers for the commands that the relay has stored."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        _check_can_begin(db)
+        with _Turn(db, sys._getframe()):
+            _check_database(db)
+            if _rows(db, "PRAGMA synchronous")[0][0] < 2 and _has_file(db):
+                raise Error("commands need PRAGMA synchronous = FULL")
+        self._db = db
+        self._boot = _boot_id()
+        self._consumers: dict[str, _Consumer] = {}
+        self._failed: _Attempt | None = None  # not yet recorded
+
+    def on(self, consumer: str, handler: Callable[[Command], object], *,
+           max_attempts: int = 12, retry_base_ms: int = 1000,
+           retry_cap_ms: int = 300000) -> Inbox:
+        """Set the handler for the relay's section `[consumer NAME]`.
+
+        The handler's writes, its reply and the state `done` commit together.
+        It returns a payload, a Reply, or None for no reply.
+        """
+        if _text("consumer", consumer) in self._consumers:
+            raise ValueError(f"consumer {consumer} already has a handler")
+        _check_function("handler", handler)
+        self._consumers[consumer] = _Consumer(
+            consumer, handler,
+            _integer("max_attempts", max_attempts, 1, 1000000),
+            _integer("retry_base_ms", retry_base_ms, 10, 300000),
+            _integer("retry_cap_ms", retry_cap_ms, 10, 86400000))
+        return self
+
+    def step(self) -> bool:
+        """Take up to one command per consumer.  False if none was due."""
+        return any([self._step(each) for each in self._handled()])
+
+    def run(self, stop: threading.Event | None = None) -> None:
+        """Handle commands until `stop` is set.  Outlasts storage errors."""
+        trouble, rest = "", _Rest()
+        while not (stop and stop.is_set()):
+            try:
+                busy_s = 0.0
+                for consumer in self._handled():
+                    if left_ms := rest.left_ms():
+                        time.sleep(left_ms / 1000)
+                    begun = time.monotonic()
+                    if self._step(consumer):
+                        took_s = time.monotonic() - begun
+                        busy_s += took_s
+                        rest.note(took_s * 1000)
+                # Leave the write lock to the relay for as long again.
+                pause = min(busy_s or _POLL_S, _POLL_S)
+                trouble = ""
+            except sqlite3.Error as error:
+                if not _is_temporary(error):
+                    raise
+                if trouble != str(error):
+                    _log.warning("postbag: commands wait: %s", error)
+                pause, trouble = 1, str(error)
+            time.sleep(pause)
+
+    def _handled(self) -> list[_Consumer]:
+        if not self._consumers:
+            raise Error("the inbox has no handler: call on() first")
+        return list(self._consumers.values())
+
+    def _step(self, consumer: _Consumer) -> bool:
+        _check_connection(self._db)
+        with _Turn(self._db, sys._getframe()):
+            if self._db.in_transaction:
+                raise Error(
+                    "commands cannot be handled in an open transaction")
+            self._record_failure()
+            return self._take(consumer)
+
+    def _sql(self, sql: str, **values: object) -> list[sqlite3.Row]:
+        return _rows(
+            self._db, sql, boot=self._boot, now_ms=int(time.time() * 1000),
+            mono_ms=_mono_ms(), **values)
+
+    def _warn_if_unknown(self, consumer: _Consumer) -> None:
+        """No exception, because the relay may start after the application."""
+        if consumer.name in (consumer.known_names or ()):
+            return
+        names = [row["name"] for row in self._sql(_CONSUMERS)]
+        if consumer.name not in names and names != consumer.known_names:
+            _log.warning("postbag: unknown consumer %s; the relay has: %s",
+                         consumer.name, ", ".join(names) or "none yet")
+        consumer.known_names = names
+
+    def _has_exec(self, consumer: _Consumer) -> bool:
+        """No exception, because the relay may be about to read a new file."""
+        has_exec = bool(self._sql(_HAS_EXEC, consumer=consumer.name)[0][0])
+        if has_exec and not consumer.has_exec:
+            _log.warning("postbag: consumer %s has exec in the relay's file,"
+                         " so this handler gets no commands", consumer.name)
+        consumer.has_exec = has_exec
+        return has_exec
+
+    def _next(self, consumer: _Consumer) -> list[sqlite3.Row]:
+        """Continues the last search, until a retry is due or an operator has
+        changed a command."""
+        mark, now_ms = consumer.bookmark, _mono_ms()
+        repairs = None
+        for repairs, newest, retry_ms in self._sql(
+                _QUEUE, consumer=consumer.name, since_ms=mark.since_ms):
+            mark.until_ms = min(mark.until_ms, retry_ms or mark.until_ms)
+            if now_ms < mark.until_ms and repairs == mark.repairs:
+                rows = self._sql(_NEXT_FROM, consumer=consumer.name,
+                                 start=min(mark.start, newest))
+                mark.start = rows[0]["arrival"] if rows else newest
+                return rows
+        consumer.bookmark = _Bookmark(repairs, now_ms, now_ms + _BOOKMARK_MS)
+        return self._sql(_NEXT, consumer=consumer.name)
+
+    def _take(self, consumer: _Consumer) -> bool:
+        if self._has_exec(consumer):
+            return False
+        if not self._next(consumer):  # takes no lock
+            self._warn_if_unknown(consumer)
+            return False
+        with transaction(self._db):
+            rows = self._next(consumer)
+            if not rows:
+                return False
+            found = rows[0]["arrival"], rows[0]["attempts"]
+            last_error = self._sql(_LAST_ERROR, arrival=found[0])[0][0]
+            attempt = None
+            if last_error != _CRASHED or consumer.awaited == found:
+                attempt = self._prepare(consumer, rows[0])
+                attempt.was_locked = "is locked" in last_error
+        if attempt is None:
+            # The process that counted this attempt may be alive, if its commit
+            # stalled until the retry was due.  Let it take the lock first.
+            consumer.awaited = found
+            time.sleep(_FREE_MS / 1000)
+            return self._take(consumer)
+        if attempt.error:
+            self._failed = attempt
+        else:
+            self._try(attempt, rows[0])
+            consumer.is_proven |= attempt.count == 1
+        self._record_failure()
+        return True
+
+    def _prepare(self, consumer: _Consumer, row: sqlite3.Row) -> _Attempt:
+        arrival, before = row["arrival"], row["attempts"]
+        if before >= consumer.max_attempts:
+            return _Attempt(consumer, arrival, before, before,
+                            _CRASHED + ", and it was the last attempt",
+                            "failed")
+        if row["expired"]:
+            return _Attempt(consumer, arrival, before, before, _EXPIRED,
+                            "expired")
+        if consumer.is_proven and before == 0 and consumer.max_attempts > 1:
+            return _Attempt(consumer, arrival, 0, 1)
+        # A crash leaves no record, so count the attempt first.  This costs a
+        # sync, which the case above saves for nearly all commands.
+        self._sql(_PUT_OFF, arrival=arrival, attempts=before + 1,
+                  delay_ms=consumer.backoff_ms(before + 1), error=_CRASHED)
+        return _Attempt(consumer, arrival, before + 1, before + 1)
+
+    def _try(self, attempt: _Attempt, row: sqlite3.Row) -> None:
+        age_ms = None
+        try:
+            with transaction(self._db):
+                age_ms = self._age_ms(attempt)
+                if age_ms is not None:
+                    self._handle(attempt, row)
+        except Exception as error:
+            _log.debug("postbag: the attempt failed", exc_info=True)
+            attempt.error = str(error) or type(error).__name__
+            if not isinstance(error, (Reject, Error, sqlite3.Error)):
+                attempt.error = f"{type(error).__name__}: {error}"
+            # A handler that uses a second connection waits for its own lock.
+            is_stuck = (attempt.was_locked
+                        and (age_ms or 0) > attempt.consumer.retry_cap_ms
+                        and "is locked" in f"{error}{error.__cause__}")
+            if isinstance(error, Reject):
+                attempt.status = "rejected"
+                if not isinstance(error, _OwnReject):
+                    attempt.reason = str(error)
+            elif _is_temporary(error) and not is_stuck:
+                attempt.is_temporary = True
+            elif attempt.count >= attempt.consumer.max_attempts:
+                attempt.status = "failed"
+            self._failed = attempt
+
+    def _age_ms(self, attempt: _Attempt) -> int | None:
+        """None if another process has taken the command meanwhile."""
+        rows = self._sql(_AGE, arrival=attempt.arrival, stored=attempt.stored)
+        return int(rows[0]["ms"]) if rows else None
+
+    def _handle(self, attempt: _Attempt, row: sqlite3.Row) -> None:
+        result = _call(self._db, attempt.consumer.handler, Command(
+            row["id"], row["source"], row["topic"],
+            _bytes(row["payload"] or b""), row["content_type"],
+            json.loads(row["headers"] or "{}"), row["key"], row["key_version"],
+            row["previous_version"], row["response_topic"], attempt.count))
+        answer = reply = None
+        if result is not None:
+            answer, fields = _encode_reply(result)
+            if row["response_topic"] is not None:
+                reply = self._keep_reply(attempt, answer, fields)
+        self._sql(_DONE, arrival=attempt.arrival, attempts=attempt.count,
+                  answer=answer, reply=reply)
+        if (len(row["payload"] or "") + len(row["headers"] or "")
+                > _REPACK_BYTES):
+            self._sql(_REPACK, arrival=attempt.arrival)
+
+    def _keep_reply(self, attempt: _Attempt, answer: str | bytes,
+                    fields: dict[str, Any]) -> str | None:
+        """Return what to store for a repeat of the command, if anything."""
+        size, most = len(_bytes(answer)), _meta(self._db, "max_payload")
+        if size > most:
+            raise _OwnReject(
+                f"the reply has {size} bytes; max_payload is {most}")
+        fields = {name: value for name, value in fields.items() if value}
+        if len(_bytes("".join(fields.values()))) > _MAX_REPLY_FIELDS:
+            raise _OwnReject("the reply's headers and content type exceed"
+                             f" {_MAX_REPLY_FIELDS} bytes")
+        if not fields.get("content_type", "").isascii():
+            raise _OwnReject("the reply's content type must be ASCII")
+        reply = _json("reply", dict(fields, id=str(uuid.uuid4())))
+        self._keep(attempt, answer, reply)
+        return reply if size <= _MAX_STORED_REPLY else None
+
+    def _keep(self, attempt: _Attempt, answer: str | bytes,
+              reply: str) -> None:
+        self._sql(_CREATE)
+        self._sql(_KEEP, arrival=attempt.arrival, answer=answer, reply=reply,
+                  status=attempt.status or None)
+
+    def _record_failure(self) -> None:
+        """If the storage fails here, the next step tries again."""
+        attempt = self._failed
+        if attempt is None:
+            return
+        consumer = attempt.consumer
+        error = _CONTROL.sub(" ", attempt.error[:200])
+        with transaction(self._db):
+            age_ms = self._age_ms(attempt)
+            if age_ms is not None and attempt.status:
+                self._keep(attempt, "", _dead_reply(attempt.reason))
+                self._sql(_DEAD, arrival=attempt.arrival, error=error,
+                          attempts=attempt.count)
+            elif age_ms is not None:
+                # Without a count, the command's age makes the delay grow.
+                delay_ms = (min(max(age_ms, consumer.retry_base_ms),
+                                consumer.retry_cap_ms) if attempt.is_temporary
+                            else consumer.backoff_ms(attempt.count))
+                self._sql(_PUT_OFF, arrival=attempt.arrival, error=error,
+                          attempts=attempt.count - attempt.is_temporary,
+                          delay_ms=delay_ms)
+        self._failed = None
+        if age_ms is not None:
+            _log.warning("postbag: command %d of consumer %s %s: %s",
+                         attempt.arrival, consumer.name,
+                         "is dead" if attempt.status else "will be retried",
+                         error)
