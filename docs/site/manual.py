@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 from pathlib import Path
+from urllib.parse import quote
 
 HOME = Path("README.md")
 INDEX = Path("docs/README.md")
@@ -120,7 +121,8 @@ class Manual:
 
     def unsearched(self) -> set[str]:
         """Returns the addresses of the pages that the search leaves out."""
-        return {*UNSEARCHED, *(f"{path}.html" for path in self.listings)}
+        return {*UNSEARCHED,
+                *(quote(f"{path}.html") for path in self.listings)}
 
     def problems(self) -> list[str]:
         listed = {HOME, INDEX}.union(*self.sections().values())

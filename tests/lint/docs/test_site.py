@@ -99,7 +99,7 @@ class Site(unittest.TestCase):
 
     def test_search_finds_the_recipes_for_a_backlog(self):
         self.assertIn("#clear-the-queue", self.search("clear queue")[0])
-        self.assertIn("#send-the-newest", self.search("newest first")[0])
+        self.assertIn("#newest-first", self.search("newest first")[0])
 
     def test_search_leaves_out_history_and_internals(self):
         for query in "when you upgrade", "where to add":
