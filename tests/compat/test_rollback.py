@@ -303,7 +303,7 @@ class SmallDisk030(SmallDisk):
     version = "0.3.0"
     frees_spare_file = False
     # The file grows page by page to about half of the disk. After a kill
-    # midway, this release needs the manual step of docs/older-releases.md.
+    # midway, this release needs the manual step of CHANGELOG.md.
     grown_bytes = DISK_BYTES * 15 // 32
 
 
