@@ -131,6 +131,7 @@ class Health:
     interval_s: int = 0
     backlog: int | None = None
     problems: dict[str, str] = field(default_factory=dict)
+    is_retained: bool = field(default=False, kw_only=True)  # so it may be old
 
 
 @dataclass(slots=True)

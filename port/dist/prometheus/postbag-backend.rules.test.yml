@@ -18,6 +18,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'postbag_backend_workers_behind{instance="a",consumer="bad"}'
+        values: 1x57 0 1 1
+      - series: 'postbag_backend_workers_behind{instance="a",consumer="good"}'
+        values: 0x56 1x3
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: PostbagBackendBehind
+        exp_alerts:
+          - exp_labels: {consumer: bad, severity: warning}
+            exp_annotations:
+              summary: The workers are behind; add some, or speed up the handler or the database
+
+  - interval: 1m
+    input_series:
       - series: 'up{job="other"}'
         values: 1x60
     alert_rule_test:

@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: A consumer has no running worker, so receipts wait
 
+      - alert: PostbagBackendBehind
+        expr: max without (instance) (avg_over_time(postbag_backend_workers_behind[5m])) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The workers are behind; add some, or speed up the handler or the database
+
       - alert: PostbagBackendNotAlone
         expr: max without (instance) (postbag_backend_foreign_answers) == 1
         labels: {severity: critical}

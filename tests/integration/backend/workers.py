@@ -99,7 +99,8 @@ class Case(test_command.Case):
             user = b"".join(b"\x26" + text(name) + text(value)
                             for name, value in each.properties.items())
             packets.append(packet(
-                3, 2, text(each.topic) + number.to_bytes(2, "big")
+                3, 2 | each.retained,
+                text(each.topic) + number.to_bytes(2, "big")
                 + varint(len(user)) + user + each.payload))
         with socket.create_connection(("127.0.0.1", self.mosquitto.port)) \
                 as link, link.makefile("rb") as replies:

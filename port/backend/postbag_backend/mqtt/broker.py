@@ -32,6 +32,7 @@ SESSION_S = 7 * 86400
 SUBSCRIBE_TIMEOUT_S = 20
 KEEPALIVE_S = 60
 MOST_IN_FLIGHT = 100
+MOST_FILTERS = 8  # in one packet, which is the limit of AWS IoT Core
 FIRST_FAILURE, UNSUPPORTED_VERSION, TAKEN_OVER = 0x80, 0x84, 0x8e
 PINGREQ = b"\xc0\0"
 log = logging.getLogger(__name__)
@@ -101,9 +102,11 @@ class Connection:
 
     def __init__(self, subscription: Subscription,
                  receive: Callable[[Publish], None]) -> None:
-        self.subscribed = self.is_unsubscribing = False
+        self.subscribed = self.has_fetched = False
         self.may_be_taken_over = True  # unless the broker gives another reason
-        self.received = 0
+        self.received = self.received_retained = 0
+        self.waited_s = 0.0  # for the broker, in `poll`
+        self._unsubscribing: set[int | None] = set()  # packet ids
         self._subscription = subscription
         self._receive = receive
         self._unacknowledged: deque[tuple[int, int]] = deque()
@@ -206,7 +209,11 @@ class Connection:
         writers = [link] if self._client.want_write() else []
         with self._lock:
             is_readable = hasattr(link, "pending") and link.pending()
-        if is_readable or select.select([link], writers, [], timeout_s)[0]:
+        if not is_readable:
+            began = time.monotonic()
+            is_readable = select.select([link], writers, [], timeout_s)[0]
+            self.waited_s += min(time.monotonic() - began, timeout_s)
+        if is_readable:
             self._silent_s = 0
             self._read()
             return True
@@ -230,10 +237,34 @@ class Connection:
                 self._client.ack(*self._unacknowledged.popleft())
         self._flush()
 
-    def unsubscribe(self, topic_filter: str) -> None:
+    @property
+    def unacknowledged(self) -> int:
+        """How many received messages await their PUBACK."""
+        return sum(qos > 0 for _, qos in self._unacknowledged)
+
+    def unsubscribe(self, *filters: str) -> None:
         """Sets `is_unsubscribing` until the broker has answered."""
-        self.is_unsubscribing = True
-        self._call(lambda: self._client.unsubscribe(topic_filter)[0])
+        def queue() -> int:
+            code, mid = self._client.unsubscribe(list(filters))
+            self._unsubscribing.add(mid)
+            return code
+        self._call(queue)
+
+    @property
+    def is_unsubscribing(self) -> bool:
+        """Whether an UNSUBACK is outstanding."""
+        return bool(self._unsubscribing)
+
+    def fetch_retained(self, topics: list[str]) -> None:
+        """The broker queues their retained messages for a subscription, which
+        ends at once. It may refuse that without ending the connection."""
+        assert self.subscribed
+        self.has_fetched = True
+        for at in range(0, len(topics), MOST_FILTERS):
+            some = topics[at:at + MOST_FILTERS]
+            self._call(lambda: self._client.subscribe(
+                [(topic, 1) for topic in some])[0])
+            self.unsubscribe(*some)
 
     def fits(self, publish: Publish) -> bool:
         """Whether the broker's limits allow this PUBLISH."""
@@ -302,7 +333,10 @@ class Connection:
             self._publish(self._unsent.popleft(), qos=1)
         if self._client.want_write():
             self._set_tcp_option("TCP_CORK", True)
+            # For this callback, paho builds costly arguments for each answer.
+            self._client.on_publish = None
             self._call(self._client.loop_write)
+            self._client.on_publish = self._on_publish
             self._set_tcp_option("TCP_CORK", False)
         if self._client.socket() is None:
             raise Lost(self._end or "connection lost")
@@ -388,12 +422,15 @@ class Connection:
             self._end += f": {reason}{_words(given)}"
             self.may_be_taken_over = paho_api.code(reason) == TAKEN_OVER
 
-    def _on_unsubscribe(self, *_: object) -> None:
-        self.is_unsubscribing = False
+    def _on_unsubscribe(self, _client: Client, _data: None, mid: int,
+                        *_: object) -> None:
+        self._unsubscribing.discard(mid)
 
     def _on_subscribe(self, _client: Client, _data: None, _mid: int,
                       reasons: Sequence[Reason],
                       given: Properties | None = None) -> None:
+        if self.has_fetched:
+            return
         if paho_api.code(reasons[0]) != 1:
             raise Lost(f"subscription with QoS 1 refused: {reasons[0]}"
                        + _words(given))
@@ -430,4 +467,5 @@ class Connection:
             finally:
                 self._lock.acquire()
         self.received += 1
+        self.received_retained += publish.retained
         texts.begin()

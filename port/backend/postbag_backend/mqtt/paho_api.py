@@ -56,7 +56,7 @@ class Client(Protocol):
     on_connect: Callable[..., None]
     on_disconnect: Callable[..., None]
     on_message: Callable[["Client", None, Message], None]
-    on_publish: Callable[..., None]
+    on_publish: Callable[..., None] | None
     on_socket_register_write: Callable[..., None]
     on_subscribe: Callable[..., None]
     on_unsubscribe: Callable[..., None]
@@ -88,14 +88,14 @@ class Client(Protocol):
     def socket(self) -> socket.socket | None:
         """For WebSockets, this is a wrapper with the basic methods."""
 
-    def subscribe(self, topic: str, qos: int = ...,
+    def subscribe(self, topic: str | list[tuple[str, int]], qos: int = ...,
                   options: SubscribeOptions = ...) -> tuple[int, int | None]:
         """Queues a SUBSCRIBE."""
 
     def tls_set_context(self, context: ssl.SSLContext | None) -> None:
         """Turns TLS on."""
 
-    def unsubscribe(self, topic: str) -> tuple[int, int | None]:
+    def unsubscribe(self, topic: str | list[str]) -> tuple[int, int | None]:
         """Queues an UNSUBSCRIBE."""
 
     def username_pw_set(self, username: str | None,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from ..model import NO_MEMORY, UNREADABLE, Arrival, Message, Publish
+from ..model import NO_MEMORY, UNREADABLE, Arrival, Health, Message, Publish
 from . import batches, control, limits, remote, settings_document, structured
 from .topics import Topics
 
@@ -37,6 +37,8 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
                            subtopic == settings_document.REPORT_SUBTOPIC)
         if arrival.control is None:
             arrival.live = not publish.retained
+        elif publish.retained and isinstance(arrival.control, Health):
+            arrival.live, arrival.control.is_retained = False, True
         if arrival.live and "sequence" in arrival.message.attributes:
             arrival.mqtt5 = bool(publish.properties)
     return arrivals
@@ -58,6 +60,12 @@ def answer(publish: Publish) -> dict[str, Any]:
         return {}
     given = control.members(publish.payload)
     return given if {"nonce", "have"} <= given.keys() else {}
+
+
+def is_answer_by(worker: str, publish: Publish) -> bool:
+    """Recognises a worker's own answer without the cost of parsing it."""
+    return (not publish.properties and publish.topic.endswith("/answer")
+            and publish.payload.endswith(f',"by":"{worker}"}}'.encode()))
 
 
 def _mark_settings(arrival: Arrival, is_report: bool) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 from ..db.database import Database
 from ..model import DEFAULT_CONSUMER, Error
-from . import ids
+from . import behind, ids
 
 WORKERS = ("consumer", "state", "id", "host", "version", "started_ms",
            "heartbeat_ms", "stalled_ms", "reason")
@@ -183,6 +183,10 @@ def problems(db: Database) -> list[str]:
     found += [f"consumer {name} has no running worker, so gateways get no"
               " receipts and may be listed as away" for name in sorted(idle)]
     with db.transaction(write=False):
+        found += [f"consumer {name} is behind: messages arrive faster than it"
+                  " commits them; if this lasts, add shared workers, or speed"
+                  " up the handler or the database"
+                  for name in behind.overloaded(db)]
         if records and has_rival(db):
             found.append("another back end, or a worker of release 0.4.0,"
                          " answers receipt questions")

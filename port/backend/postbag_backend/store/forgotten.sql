@@ -3,4 +3,5 @@
 -- gets the same number.
 CREATE TABLE postbag_forgotten(
   gateway integer PRIMARY KEY,
+  name text NOT NULL,
   forgotten_ms bigint NOT NULL DEFAULT ({now}));

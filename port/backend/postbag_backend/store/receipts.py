@@ -30,6 +30,11 @@ class Asked:
     question: Question
     have: list[Range]
 
+    @property
+    def has_gaps(self) -> bool:
+        """Whether some of the numbers are missing."""
+        return self.have != _merge(self.question.ask)
+
     def stream(self, consumer: str) -> Stream:
         """The key of the question's stream for this consumer."""
         return self.gateway, _stream_key(
@@ -77,6 +82,15 @@ def look_up(db: Database, known: Known,
     return asked
 
 
+def refresh(db: Database, asked: list[Asked], consumer: str) -> list[Asked]:
+    """The same questions, with what this consumer has by now."""
+    streams = [each.stream(consumer) for each in asked]
+    stored = _stored(db, streams)
+    return [
+        replace(each, have=_common(stored[stream], _merge(each.question.ask)))
+        for each, stream in zip(asked, streams)]
+
+
 def agree(db: Database, asked: list[Asked], others: list[str]) -> list[Asked]:
     """Keeps what all consumers have.
 
@@ -89,13 +103,14 @@ def agree(db: Database, asked: list[Asked], others: list[str]) -> list[Asked]:
         have = each.have
         for other in others:
             have = _common(have, stored[each.stream(other)])
-        if have == each.have or each.have != _merge(each.question.ask):
+        if have == each.have or each.has_gaps:
             agreed.append(replace(each, have=have))
     return agreed
 
 
 def answer(asked: Asked, worker: str) -> Publish:
-    """`by` lets the workers recognise the answers of another back end."""
+    """`by` lets the workers recognise the answers of another back end. It
+    comes last, where `wire.is_answer_by` expects it."""
     members = {"stream": asked.question.stream, "nonce": asked.question.nonce,
                "have": asked.have, "by": worker}
     return Publish(asked.message.topic.removesuffix("ask") + "answer",

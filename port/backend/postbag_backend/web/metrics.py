@@ -9,7 +9,7 @@ from ..counters import DELAY_BOUNDS_S, Counters
 from ..db.database import Database
 from ..protocol.settings_document import COMMAND_KEY
 from ..push import state as push_state
-from ..store import consumers, overview
+from ..store import behind, consumers, overview
 from ..store.overview import Record
 
 Sample = tuple[str, float]  # what follows the metric's name, and the value
@@ -121,6 +121,7 @@ def _back_end(db: Database) -> Iterable[str]:
         lost = db.has_table("postbag_gap") and db.run(
             "SELECT count(*) FROM postbag_gap WHERE lost")[0][0]
         has_rival = bool(workers) and consumers.has_rival(db)
+        overloaded = behind.overloaded(db)
     return (
         gauge("fleet_lost_confirmed", "Gateways whose confirmed messages the"
               " database may have lost.", lost),
@@ -131,7 +132,11 @@ def _back_end(db: Database) -> Iterable[str]:
         _metric("workers", "Each consumer's workers, by state.", (
             (_labels(consumer=name, state=state), states[name, state])
             for name in dict.fromkeys(name for name, _ in states)
-            for state in ("running", "stalled", "dead"))))
+            for state in ("running", "stalled", "dead"))),
+        _metric("workers_behind", "Each consumer's workers that get more"
+                " messages than they can commit.", (
+                    (_labels(consumer=name), overloaded.get(name, 0))
+                    for name in dict.fromkeys(name for name, _ in states))))
 
 
 def _push(db: Database) -> Iterable[str]:

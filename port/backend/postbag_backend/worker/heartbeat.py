@@ -11,11 +11,12 @@ import time
 from .. import __version__
 from ..db.database import Database
 from ..model import Error, printable
-from ..store import consumers
+from ..store import behind, consumers
 from .crashes import Crashes
 
 PERIOD_S = 5  # postbag_worker_state allows four periods
 LONG_TRANSACTION_S = 10
+STAYS_BEHIND_S = 2  # so that a short rest causes no beat
 MAX_ANSWERERS = 1000
 log = logging.getLogger(__name__)
 
@@ -52,6 +53,8 @@ class Heartbeat:
         self.is_only_worker = False  # of its consumer
         self._observe, self._has_handler = observe, has_handler
         self._problem: str | None = None
+        self._load = False, False  # behind, and overloaded
+        self._behind_until = 0.0
         self.busy_since: float | None = None  # in a transaction
         self._waiting: tuple[float, str] | None = None
         self._started = time.monotonic()
@@ -77,6 +80,20 @@ class Heartbeat:
         """Sets or clears a problem that does not stall the worker."""
         if problem != self._problem:
             self._problem, self._due = problem, 0
+
+    def note_load(self, is_behind: bool, is_overloaded: bool) -> None:
+        """The other workers read the first state, and `status` the second."""
+        now = time.monotonic()
+        if is_behind:
+            self._behind_until = now + STAYS_BEHIND_S
+        load = is_behind or now < self._behind_until, is_overloaded
+        if load != self._load:
+            self._load, self._due = load, 0
+
+    def clear_load(self) -> None:
+        """The connection has ended, and with it a shared worker's queue."""
+        self._behind_until = 0
+        self.note_load(False, False)
 
     def stalled(self) -> tuple[float, str] | None:
         """Since when, on the monotonic clock, and why."""
@@ -128,6 +145,7 @@ class Heartbeat:
             if self._has_handler:
                 db.run("INSERT INTO postbag_handler VALUES (?)"
                        " ON CONFLICT DO NOTHING", self.id)
+            behind.note(db, self.id, *self._load)
             self.crashes.refresh(db, _age_ms(self._started))
             db.run(REMOVE_DEAD, self.consumer, _age_ms(self._started))
             if not self._observe:

@@ -23,7 +23,9 @@ from . import application, observer, prune, rescue
 from .backlog import Backlog
 from .heartbeat import Heartbeat
 from .intake import Intake
+from .load import Load, Turn
 from .refusals import Refusals
+from .survey import Survey
 from .writer import Writer
 
 # A group is committed at the first of these limits, or at GROUP_BYTES.
@@ -88,6 +90,8 @@ class Worker:
         self.counters = self._intake.counters
         self._link = broker.Connection(self.subscription, self._receive)
         self._refusals = Refusals()
+        self._load = Load()
+        self._survey = Survey(self.writer.topics)
         # The possible filters of an earlier --topics, and if each is removed.
         self._old_filters: dict[str, bool] = {}
         self._stored_filter: str | None = None  # in the database
@@ -172,6 +176,7 @@ class Worker:
             self._wait(error)
         except broker.Lost as error:
             self.counters.errors += 1
+            self.heartbeat.clear_load()
             reason = f"{endpoint.url}: {error}"
             if time.monotonic() > began + STABLE_S:
                 self._failures = 0
@@ -193,6 +198,8 @@ class Worker:
         self._ends.clear()
         self._old_filters.clear()
         self._refusals.note_break()
+        self._survey.note_connect()
+        self._load = Load()
         if self._stored_filter not in (None, self.writer.topics.filter):
             self.subscription.old_filter = self._stored_filter
         self._link = broker.Connection(self.subscription, self._receive)
@@ -246,37 +253,49 @@ class Worker:
 
     def _take_turn(self) -> bool:
         """False if a transaction has failed."""
-        self._gather()
-        before = len(self._backlog.arrivals)
+        link, arrivals = self._link, self._backlog.arrivals
+        began, waited_s = time.monotonic(), link.waited_s
+        retained = link.received_retained
+        silence_s = self._gather()
+        before, unacknowledged = len(arrivals), link.unacknowledged
         if before:
             self._publish(self._step())
         self._acknowledge()
-        return not before or len(self._backlog.arrivals) < before
+        # Otherwise the survey's own reports would cause the next survey.
+        if link.received_retained == retained:
+            self._note_load(Turn(
+                time.monotonic() - began, link.waited_s - waited_s,
+                unacknowledged, None if arrivals else silence_s))
+        return not before or len(arrivals) < before
 
-    def _gather(self) -> None:
+    def _note_load(self, turn: Turn) -> None:
+        load = self._load
+        load.note(turn)
+        self.heartbeat.note_load(load.is_behind, load.is_overloaded)
+        if load.was_saturated:
+            self._survey.note_queue()
+
+    def _gather(self) -> float | None:
+        """Returns the seconds of silence that have ended the group, or None if
+        a limit has ended it."""
         link, arrivals = self._link, self._backlog.arrivals
         if not arrivals:
             self._backlog_bytes = 0
             if not link.poll(GROUP_PAUSE_S):
                 self.writer.caught_up = time.monotonic()
                 if not link.poll(PERIOD_S):
-                    return
+                    return PERIOD_S
         # Do not pause between the transactions of a group that was split.
         pause_s = 0 if self._backlog.groups else GROUP_PAUSE_S
         end = time.monotonic() + GROUP_S
-        while (len(arrivals) < GROUP_MESSAGES
-               and self._backlog_bytes < GROUP_BYTES and time.monotonic() < end
-               and link.poll(pause_s)):
-            pass
+        while (len(arrivals) < GROUP_MESSAGES and time.monotonic() < end
+               and self._backlog_bytes < GROUP_BYTES):
+            if not link.poll(pause_s):
+                return pause_s
+        return None
 
     def _receive(self, publish: Publish) -> None:
-        if self.writer.topics.matches(publish.topic):
-            arrivals = wire.decode(self.writer.topics, publish)
-            if not arrivals and not self.writer.observe:
-                self._note_answer(publish)
-        else:
-            arrivals = []
-            self._note_old_filter(publish.topic)
+        arrivals = self._decode(publish)
         for arrival in arrivals:
             self._backlog_bytes += size_of(arrival.message)
         self._backlog.arrivals += arrivals
@@ -285,6 +304,23 @@ class Worker:
             self._ends.append(self._arrived)
         else:
             self._commit_all()
+
+    def _decode(self, publish: Publish) -> list[Arrival]:
+        layout = self.writer.topics
+        if wire.is_answer_by(self.writer.worker, publish):
+            self._refusals.note_outcome(publish.topic)
+            return []
+        if not layout.matches(publish.topic):
+            self._note_old_filter(publish.topic)
+            return []
+        arrivals = wire.decode(layout, publish)
+        if not arrivals and not self.writer.observe:
+            self._note_answer(publish)
+        if (publish.retained and self._link.has_fetched
+                and layout.split(publish.topic)[1] == layout.health):
+            # Each survey would repeat another program's message on this topic.
+            return [each for each in arrivals if each.control]
+        return arrivals
 
     def _note_old_filter(self, topic: str) -> None:
         """The session has queued this under an earlier --topics. That filter
@@ -370,6 +406,9 @@ class Worker:
                     self._send(commands.QUEUE)
                 if has_requests:
                     self._send(requests.QUEUE)
+            self._publish(self.writer.late_answers())
+            if not (self._load.is_behind or self._load.was_saturated):
+                self._survey.step(self.db, self._link)
             if has_retries:
                 self._retry(dead.to_retry)
                 self._retry(postponed.due)

@@ -64,8 +64,9 @@ def tidy(db: Database) -> None:
     """Deletes the rows that have lost their purpose."""
     with db.transaction():
         db.run("DELETE FROM postbag_attempt WHERE began_ms < {now} - 86400000")
-        db.run("DELETE FROM postbag_handler"
-               " WHERE worker NOT IN (SELECT id FROM postbag_worker)")
+        for table in ("postbag_handler", "postbag_behind"):
+            db.run(f"DELETE FROM {table}"
+                   " WHERE worker NOT IN (SELECT id FROM postbag_worker)")
         # A foreign key would do this too, but would forbid TRUNCATE.
         db.run("DELETE FROM postbag_command_extra WHERE NOT EXISTS"
                " (SELECT 1 FROM postbag_command WHERE number = command)")
@@ -81,8 +82,8 @@ def forget(db: Database, name: str) -> bool:
         for table in filter(db.has_table, BY_NUMBER):
             db.run(f"DELETE FROM {table} WHERE gateway = ?", number)
         if db.has_table("postbag_forgotten"):
-            db.run("INSERT INTO postbag_forgotten(gateway) VALUES (?)"
-                   " ON CONFLICT DO NOTHING", number)
+            db.run("INSERT INTO postbag_forgotten(gateway, name) VALUES (?, ?)"
+                   " ON CONFLICT DO NOTHING", number, name)
     for table in filter(db.has_table, ("postbag_key", "postbag_gap")):
         found += db.run(f"DELETE FROM {table} WHERE gateway = ? RETURNING 1",
                         name)

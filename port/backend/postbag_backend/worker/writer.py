@@ -14,9 +14,10 @@ from ..model import (DEFAULT_CONSUMER, Arrival, Error, Handler, Message,
 from ..protocol import wire
 from ..protocol.topics import Topics
 from ..store import (commands, consumers, dead, floors, gateways, ids, keys,
-                     postponed, receipts, requests, settings_events)
+                     postponed, receipts, requests, retained, settings_events)
 from ..store.pauses import SLOW_S, Pauses
 from ..watchdog import Overdue, Watchdog
+from .withheld import Withheld
 
 HANDLERS_S = 0.5  # after this, a transaction starts no further handler
 # A last will has no time. This bounds how long it is assumed to have queued.
@@ -66,6 +67,7 @@ class Writer:
     pauses: Pauses = field(default_factory=Pauses)
     # When the broker last had nothing for this worker.
     caught_up: float = field(default_factory=time.monotonic)
+    _withheld: Withheld = field(default_factory=Withheld)
     _break: floors.Break | None = None
 
     def note_break(self) -> None:
@@ -76,21 +78,44 @@ class Writer:
         """Writes at least the group's first arrival. The arrivals are all
         new, all dead letters or all postponed."""
         if group[0].stored_number is None:
-            written.count = self._receive(group, written)
+            written.count = self._receive_news(group, written)
         else:
             written.count = self._retry(group, written)
 
     def answers(self, written: Written) -> list[Publish]:
         """Call this after the commit. Of two consumers that commit at the
         same time, at least one then sees the other's numbers."""
-        asked = written.asked
-        if asked and written.others:
-            try:
-                with self.db.transaction(write=False):
-                    asked = receipts.agree(self.db, asked, written.others)
-            except Error:  # the gateways ask again
-                return []
+        try:
+            return self._answer(written.asked, written.others)
+        except Error:  # the gateways ask again
+            return []
+
+    def late_answers(self) -> list[Publish]:
+        """The answers that no longer wait for another shared worker."""
+        if not self._withheld:
+            return []
+        with self.db.transaction(write=False):
+            asked = self._withheld.look_up(self.db, self.consumer)
+            others = consumers.others(self.db, self.consumer)
+        answers = self._answer(asked, list(others))
+        return answers if all(others.values()) else []
+
+    def _answer(self, asked: list[receipts.Asked],
+                others: list[str]) -> list[Publish]:
+        if self.shared:
+            asked = self._withheld.sift(self.db, asked, self.consumer,
+                                        self.worker)
+        if asked and others:
+            with self.db.transaction(write=False):
+                asked = receipts.agree(self.db, asked, others)
         return [receipts.answer(each, self.worker) for each in asked]
+
+    def _receive_news(self, group: list[Arrival], written: Written) -> int:
+        """Passes over the retained reports that are outdated."""
+        news = retained.sift(self.db, group)
+        count = self._receive(news, written) if news else 0
+        retained.note_times(self.db, news[:count])
+        return len(_cut(group, news[count])[0] if news[count:] else group)
 
     def _receive(self, group: list[Arrival], written: Written) -> int:
         db = self.db

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: MIT
+"""Decides what a retained health report or last will still proves.
+
+A broker that has crashed publishes no wills, and may retain an older report
+than the stored one. So a retained report counts only if it is new to the
+database, and only as a sign of life at its own time.
+"""
+from typing import Any
+
+from ..db.database import Database, json_array
+from ..model import Arrival, Health, Message
+from ..protocol import control
+from .gateways import MISSED_REPORTS
+
+CLOCK_SET_MS = 1704067200000  # A gateway takes an earlier time as unset.
+SILENCE_MS = 900_000  # postbag_presence allows this without an interval.
+
+
+def sift(db: Database, group: list[Arrival]) -> list[Arrival]:
+    """The group without the retained reports and wills that are no news."""
+    if not any(map(_is_retained, group)):
+        return group
+    last = {each.message.gateway: each for each in group
+            if isinstance(each.control, Health)}
+    names = json_array(map(db.storable, last))
+    stored = {name: report for name, report in db.run(
+        "SELECT name, coalesce(health, '') FROM postbag_gateway"
+        " WHERE name {among}", names)}
+    forgotten_ms = {name: time_ms for name, time_ms in db.run(
+        "SELECT name, max(forgotten_ms) FROM postbag_forgotten"
+        " WHERE name {among} GROUP BY name", names) if name not in stored}
+    now_ms = db.now_ms()
+
+    def counts(arrival: Arrival) -> bool:
+        name = db.storable(arrival.message.gateway)
+        return arrival is last[arrival.message.gateway] and _is_news(
+            arrival, stored.get(name), forgotten_ms.get(name, 0), now_ms)
+    return [each for each in group if not _is_retained(each) or counts(each)]
+
+
+def note_times(db: Database, arrivals: list[Arrival]) -> None:
+    """Dates the retained reports among these, once they are stored."""
+    for each in filter(_is_retained, arrivals):
+        report = control.members(each.message.payload)
+        if report["state"] != "online":
+            continue
+        now_ms = db.now_ms()
+        time_ms = min(_time_ms(report) or now_ms, now_ms)
+        for number, in db.run(
+                "UPDATE postbag_gateway SET contact_ms = CASE WHEN contact_ms"
+                " > ? THEN contact_ms ELSE ? END WHERE name = ?"
+                " RETURNING number", time_ms, time_ms,
+                db.storable(each.message.gateway)):
+            db.run("UPDATE postbag_report SET reported_ms = ?"
+                   " WHERE gateway = ?", time_ms, number)
+
+
+def _is_retained(arrival: Arrival) -> bool:
+    return isinstance(arrival.control, Health) and arrival.control.is_retained
+
+
+def _is_news(arrival: Arrival, stored: str | None, forgotten_ms: int,
+             now_ms: int) -> bool:
+    """`stored` is the last report, or None for an unknown gateway."""
+    health = arrival.control
+    assert isinstance(health, Health)
+    if not health.online:
+        return stored is not None
+    report = control.members(arrival.message.payload)
+    before = control.members((stored or "").encode())
+    time_ms = _time_ms(report)
+    if report == before or time_ms < max(_time_ms(before), forgotten_ms):
+        return False
+    # Without a clock, the age is unknown. Such a report is believed once.
+    return not time_ms or now_ms < time_ms + (
+        MISSED_REPORTS * 1000 * health.interval_s or SILENCE_MS)
+
+
+def _time_ms(report: dict[str, Any]) -> int:
+    """When the gateway wrote the report, or 0 if its clock was unset."""
+    time = Message("", "", {"time": str(report.get("time"))}, b"").time
+    time_ms = int(time.timestamp() * 1000) if time else 0
+    return time_ms if time_ms >= CLOCK_SET_MS else 0

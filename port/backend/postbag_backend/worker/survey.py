@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: MIT
+"""Fetches the retained health reports when some may have been missed.
+
+Reports and wills have no receipt. The survey asks for a few gateways at a time
+and by name. A wildcard would overflow the broker's queue, and would return the
+forgotten gateways too.
+"""
+import logging
+import time
+from collections import deque
+
+from ..db.database import Database
+from ..mqtt import broker
+from ..protocol.topics import Topics
+from ..store.commands import NOT_MQTT
+
+STEP_GATEWAYS = 96
+# The rest after a survey grows with the fleet, which bounds the surveys' cost.
+REST_S, REST_PER_GATEWAY_S = 2, 0.02
+# Some brokers disconnect a client for a subscription that they do not allow.
+MOST_BREAKS, AFTER_BREAKS_S = 2, 86400
+# Gateways with waiting commands come first, even those that were never heard.
+NAMES = """
+SELECT name FROM (
+  SELECT gateway AS name, 0 AS turn FROM postbag_command
+    WHERE state = 'waiting'
+  UNION ALL SELECT gateway, 0 FROM postbag_request WHERE state = 'waiting'
+  UNION ALL SELECT name, CASE WHEN online THEN 2 ELSE 1 END
+    FROM postbag_presence) AS names
+GROUP BY name ORDER BY min(turn), name"""
+log = logging.getLogger(__name__)
+
+
+class Survey:
+    """The gateways that are yet to be fetched."""
+
+    def __init__(self, topics: Topics) -> None:
+        self._topics = topics
+        self._names: deque[str] = deque()
+        self._is_wanted = self._is_fetching = False
+        self._start_at = 0.0
+        self._breaks = 0  # of connections, in successive fetches
+
+    def note_connect(self) -> None:
+        """Starts again, since any report may have been missed."""
+        self._breaks += self._is_fetching
+        if self._breaks < MOST_BREAKS:
+            self._start_at = 0
+        elif self._is_fetching:
+            self._start_at = time.monotonic() + AFTER_BREAKS_S
+            log.warning("cannot fetch the retained health reports, because"
+                        " the broker disconnects; the next try is in a day")
+        self._names.clear()
+        self._is_wanted, self._is_fetching = True, False
+
+    def note_queue(self) -> None:
+        """The broker may have dropped reports from a full queue."""
+        self._is_wanted = True
+
+    def step(self, db: Database, link: broker.Connection) -> None:
+        """Call this only while the worker keeps up."""
+        if not link.subscribed or link.is_unsubscribing:
+            return
+        if self._is_fetching:
+            self._is_fetching, self._breaks = False, 0
+        if (self._is_wanted and not self._names
+                and time.monotonic() >= self._start_at):
+            self._start(db)
+        if count := min(len(self._names), STEP_GATEWAYS):
+            self._is_fetching = True
+            link.fetch_retained([
+                self._topics.join(self._names.popleft(), self._topics.health)
+                for _ in range(count)])
+
+    def _start(self, db: Database) -> None:
+        with db.transaction(write=False):
+            self._names += (name for name, in db.run(NAMES) if _is_level(name))
+        self._is_wanted = False
+        self._start_at = (time.monotonic() + REST_S
+                          + REST_PER_GATEWAY_S * len(self._names))
+
+
+def _is_level(name: object) -> bool:
+    """An application can insert a command for any name."""
+    return (isinstance(name, str) and name != "" and not NOT_MQTT.search(name)
+            and not any(char in name for char in "/+#"))

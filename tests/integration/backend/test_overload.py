@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: MIT
+"""Tests how a worker notices that it is behind, and what follows from it."""
+import json
+import logging
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import backend
+import rig
+import workers
+from postbag_backend.protocol import wire
+from postbag_backend.protocol.topics import Topics
+from postbag_backend.store import consumers
+from postbag_backend.web import fleet_page, metrics
+from postbag_backend.worker.heartbeat import Heartbeat
+from postbag_backend.worker.load import Load, Turn
+from samples import message, question
+from test_tables import Tables
+
+IDLE = Turn(0.26, 0.26, 0, 0.26)
+WARNING = "default is behind"
+HANDLER = """
+import os, time
+def handle(db, message):
+    time.sleep(0.2 * os.path.exists("slow"))
+"""
+
+
+class Judging(unittest.TestCase):
+    def states(self, load, seconds, turn):
+        for _ in range(round(seconds / turn.seconds)):
+            load.note(turn)
+        return load.is_behind, load.is_overloaded
+
+    def test_lasting_queue_is_noticed_at_once_and_reported_later(self):
+        for name, turn in {
+                "full groups": Turn(0.1, 0, 500, None),
+                "a slow handler": Turn(0.5, 0, 3, None),
+                "a small window": Turn(0.015, 0.0105, 10, 0.01)}.items():
+            with self.subTest(name):
+                load = Load()
+                self.assertEqual(self.states(load, 1.5, turn), (True, False))
+                self.assertEqual(self.states(load, 40, turn), (True, True))
+                self.assertEqual(self.states(load, 0.3, IDLE), (False, True))
+                self.assertEqual(self.states(load, 3, IDLE), (False, False))
+
+    def test_worker_that_keeps_up_is_not_behind(self):
+        for name, turn in {
+                "a steady flow": Turn(0.3, 0.1, 500, None),
+                "slow commits": Turn(0.3, 0.01, 5, 0.01),
+                "bursts": Turn(0.3, 0.2, 20, 0.01)}.items():
+            with self.subTest(name):
+                self.assertEqual(self.states(Load(), 99, turn), (False, False))
+
+
+class Rules(Tables):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(
+            mock.patch("postbag_backend.worker.heartbeat.STAYS_BEHIND_S", 0))
+        self.colleague, self.own = Heartbeat("default"), self.intake()
+        self.report(True)
+
+    def report(self, is_behind, is_overloaded=False):
+        self.colleague.note_load(is_behind, is_overloaded)
+        self.colleague.beat(self.db)
+
+    def ask(self, *ranges, **more):
+        return self.have(self.own.commit(
+            wire.decode(Topics(), question(*ranges, **more))))
+
+    def late(self):
+        return self.have(self.own.writer.late_answers())
+
+    def have(self, answers):
+        return [json.loads(each.payload)["have"] for each in answers]
+
+    def shown(self):
+        return {WARNING in " ".join(consumers.problems(self.db)),
+                WARNING in str(fleet_page.render(self.db, {})),
+                'workers_behind{consumer="default"} 1'
+                in metrics.of_database(self.db, 1)}
+
+    def test_status_page_and_metric_name_only_a_lasting_overload(self):
+        self.assertEqual(self.shown(), {False})
+        self.report(True, True)
+        self.assertEqual(self.shown(), {True})
+        self.report(False)
+        self.assertEqual(self.shown(), {False})
+        self.sql("DROP TABLE postbag_behind")  # as before an upgrade
+        self.assertEqual(self.shown(), {False})
+
+    def test_answer_waits_for_what_a_colleague_has_yet_to_read(self):
+        self.receive(message(1))
+        self.assertEqual(self.ask([1, 1]), [[[1, 1]]])
+        self.assertEqual(self.ask([1, 2]) + self.late(), [])
+        self.receive(message(2))
+        self.assertEqual(self.late() + self.late(), [[[1, 2]]])
+
+    def test_gap_is_reported_once_the_colleague_has_caught_up(self):
+        self.assertEqual(self.ask([1, 2]), [])
+        self.report(False)
+        self.assertEqual(self.late(), [[]])
+
+    def test_dead_colleague_delays_nothing(self):
+        self.report(True, True)
+        self.sql("UPDATE postbag_worker SET heartbeat_ms = 0")
+        self.assertEqual((self.ask([1, 2]), self.shown()), ([[]], {False}))
+
+    def test_workers_own_queue_delays_nothing(self):
+        self.own.writer.worker = self.colleague.id
+        self.assertEqual(self.ask([1, 2]), [[]])
+
+    def test_repeating_a_question_does_not_extend_its_wait(self):
+        with mock.patch("postbag_backend.worker.withheld.time") as clock:
+            for now, answers in (0, []), (299, []), (301, [[]]):
+                clock.monotonic.return_value = now
+                self.assertEqual(self.ask([1, 2]), answers)
+
+    def test_late_answer_confirms_only_what_all_consumers_have(self):
+        Heartbeat("other").beat(self.db)
+        self.assertEqual(self.ask([1, 3]), [])
+        self.receive(message(1), message(2))
+        self.receive(message(1), consumer="other")
+        self.report(False)
+        self.assertEqual(self.late(), [[[1, 1]]])
+
+
+class Sqlite(Rules, unittest.TestCase):
+    def new_database(self):
+        return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
+
+
+class Postgresql(Rules, unittest.TestCase):
+    def new_database(self):
+        return backend.empty_postgresql().url()
+
+
+class Workers(workers.Case):
+    def test_added_worker_does_not_report_queued_messages_as_missing(self):
+        Path("slowly.py").write_text(HANDLER)
+        Path("slow").touch()
+        answers = self.subscriber(self.mosquitto, topic="gw/a/+/answer")
+        self.worker("--handler=slowly:handle")
+        self.feed(*["1"] * 400)
+        rig.wait_for(lambda: self.count("postbag_id") > 10, "a slow start")
+        self.worker("--handler=slowly:handle")
+        self.send(*[question([1, 400])] * 2)  # Each worker gets one.
+        self.wait_count("postbag_gateway WHERE asked_ms > 0", 1)
+        Path("slow").unlink()
+        rig.wait_for(lambda: len(answers.payloads()) == 2, "two answers")
+        self.assertEqual([json.loads(each)["have"]
+                          for each in answers.payloads()], [[[1, 400]]] * 2)
+
+
+if __name__ == "__main__":
+    logging.disable()
+    rig.main()

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: MIT
+"""Tests what a worker learns from retained health reports."""
+import logging
+import tempfile
+import unittest
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import backend
+import faultproxy
+import mqttwire
+import rig
+import workers
+from postbag_backend.worker import prune
+from samples import bare, health, message
+from test_tables import Tables
+
+ONLINE = "postbag_presence WHERE online"
+
+
+def report(age_s=0, gateway="a", **more):
+    time = (datetime.now(UTC) - timedelta(seconds=age_s)).isoformat()
+    return replace(health(gateway=gateway, **{"time": time, **more}),
+                   retained=True)
+
+
+def will(gateway="a"):
+    return replace(health("offline", gateway), retained=True)
+
+
+def live(publish):
+    return replace(publish, retained=False)
+
+
+class Rules(Tables):
+    def online(self):
+        return self.sql(f"SELECT name FROM {ONLINE}")
+
+    def test_missed_report_counts_from_its_own_time(self):
+        self.receive(live(will()))
+        self.receive(report(800))
+        self.assertEqual(self.online(), ["a"])
+        self.later(101)
+        self.assertEqual(self.online(), [])
+
+    def test_known_report_is_no_sign_of_life(self):
+        for each in (report(), report(-9999, "ahead"),
+                     report(0, "unset", time="1970-01-01T00:00:09Z"),
+                     report(0, "odd", time=[1])):
+            self.receive(each)
+            self.assertEqual(len(self.online()), 1)
+            self.later(901)
+            self.receive(each)
+            self.assertEqual(self.online(), [])
+
+    def test_report_from_before_the_stored_one_is_ignored(self):
+        self.receive(live(report(pending=2)), live(will()))
+        self.receive(report(60, pending=1))
+        self.assertEqual(
+            self.sql("SELECT online, backlog FROM postbag_presence"), [(0, 2)])
+
+    def test_only_a_later_report_brings_back_a_forgotten_gateway(self):
+        self.receive(report(9))
+        with self.db.transaction():
+            prune.forget(self.db, "a")
+        self.receive(report(5))
+        self.assertEqual(self.count("gateway"), 0)
+        self.receive(report(-1))
+        self.assertEqual(self.online(), ["a"])
+
+    def test_old_report_or_will_adds_no_gateway(self):
+        self.receive(report(901), message(1, gateway="c"), will("b"))
+        self.assertEqual(self.sql("SELECT name FROM postbag_gateway"), ["c"])
+
+
+class Sqlite(Rules, unittest.TestCase):
+    def new_database(self):
+        return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
+
+
+class Postgresql(Rules, unittest.TestCase):
+    def new_database(self):
+        return backend.empty_postgresql().url()
+
+
+class Strict(faultproxy.Proxy):
+    """A mock of a broker that disconnects for a subscription to reports."""
+
+    def from_client(self, link, first, body):
+        if first >> 4 == mqttwire.SUBSCRIBE and b"/health" in body:
+            link.close()
+            return True
+
+
+class Workers(workers.Case):
+    def command(self, gateway):
+        self.server.sql("INSERT INTO postbag_command(gateway, name)"
+                        f" VALUES ('{gateway}', 'dose')")
+
+    def use_a_small_queue(self):
+        self.mosquitto = self.keep(rig.DefaultBroker(
+            self.folder, "small", ["max_queued_messages 100"]))
+
+    def miss_reports(self, *words):
+        self.use_a_small_queue()
+        worker = self.worker(*words)
+        names = [f"g{n}" for n in range(150)]
+        for part in names[:75], names[75:]:
+            self.send(*map(will, part))
+            self.wait_count(f"postbag_gateway WHERE name = '{part[-1]}'", 1)
+        self.send(report(0, "failed"), report(0, "forgotten"),
+                  replace(bare(b"ok", "foreign", "health"), retained=True))
+        self.wait_count(ONLINE, 3)
+        worker.end()
+        self.call("forget", "forgotten", "--db", self.url)
+        for name in "g0", "new", "+", "a/#":
+            self.command(name)
+        self.send(*[message(1, gateway="foreign")] * 130, will("failed"),
+                  *(report(0, name) for name in ("new", *names)))
+        self.worker(*words)
+        self.wait_count(f"{ONLINE} AND name LIKE 'g%'", 150)
+        self.wait_count("postbag_command WHERE sends > 0", 2)
+        self.wait_count("postbag_presence WHERE NOT online", 1)
+        self.assertEqual(self.count("postbag_gateway"), 153)
+
+    def test_worker_learns_what_its_session_has_dropped(self):
+        self.miss_reports("--alone")
+        self.assertEqual(self.count("postbag_message WHERE unprotected"), 1)
+
+    def test_shared_worker_learns_what_happened_in_its_absence(self):
+        self.miss_reports()
+
+    def test_connected_worker_learns_what_its_full_queue_has_dropped(self):
+        self.use_a_small_queue()
+        self.call("init", "--db", self.url)
+        self.command("b")
+        worker = self.worker("--alone")
+        self.mosquitto.wait_err("Sending UNSUBACK")
+        worker.pause()
+        self.send(*[message(1)] * 1200, report(0, "b"))
+        self.mosquitto.wait_err("being dropped")
+        worker.resume()
+        self.wait_count("postbag_command WHERE sends > 0", 1)
+
+    def test_broker_that_forbids_the_subscription_does_not_stop_the_work(self):
+        proxy = Strict(self.mosquitto.port)
+        self.addCleanup(proxy.close)
+        self.call("init", "--db", self.url)
+        self.command("a")
+        self.worker("--alone", uri=proxy.uri(), until="cannot fetch")
+        self.feed("1")
+        self.wait_count("postbag_command WHERE sends > 0", 1)
+        self.assertEqual(len(proxy.accepts), 3)
+
+
+if __name__ == "__main__":
+    logging.disable()
+    rig.main()
