@@ -376,6 +376,13 @@ static int set_number(int64_t *field, const struct flag *f, const char *text)
     enum quantity kind = kinds[f->kind].kind;
     char range[64];
 
+    /* The flag of the same name in postbag-backend counts seconds. */
+    if (strcmp(f->name, "ttl") == 0 &&
+        quantity_read(QUANTITY_COUNT, text, field) == 0 && *field >= f->min)
+        (void)cli_error(CLI_OK,
+            "warning: --ttl %jd means milliseconds; add a unit, as in 500ms, "
+            "90s or 1h",
+            *field);
     if (quantity_read(kind, text, field) == 0 && *field >= f->min &&
         *field <= f->max)
         return 0;

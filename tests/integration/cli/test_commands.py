@@ -250,7 +250,7 @@ class InitAndPut(CliTest):
         text = self.put("a/b", "x", "--key", "k", "--key-version", "3",
                         "--priority", "2", "--type", "com.example.reading",
                         "--content-type", "text/plain", "--retain", "--ttl",
-                        "60000", "--dest", "main", "--headers",
+                        "60s", "--dest", "main", "--headers",
                         '{"subject":"s"}', "--coalesce", "c")
         row = self.sql("SELECT id, key, key_version, priority, type,"
                        " content_type, retain, ttl_ms, dest, headers,"

@@ -50,8 +50,14 @@ class Inputs(CliTest):
                      self.file(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"))
         self.assertEqual(self.payloads(), [])
 
+    def test_ttl_without_a_unit_is_warned_of(self):
+        done = self.run_cli("put", self.db, "t", "-m", "x", "--ttl", "3600")
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("warning: --ttl 3600 means milliseconds", done.err)
+        self.assertEqual(self.sql("SELECT ttl_ms FROM outbox"), [(3600,)])
+
     def test_durations_and_sizes_are_accepted_with_units(self):
-        spans = {"250": 250, "250ms": 250, "5m": 300000, "5 min": 300000,
+        spans = {"250ms": 250, "5m": 300000, "5 min": 300000,
                  "1.5h": 5400000, "1h30m": 5400000, "7D": 604800000}
         for text in spans:
             self.put("t", "x", "--ttl", text)

@@ -71,7 +71,7 @@ class Bytes(CliTest):
 
     def test_show_names_what_a_message_has(self):
         self.put("t", "x", "--key", "k", "--key-version", "7", "--retain",
-                 "--ttl", "90000")
+                 "--ttl", "90s")
         text = self.ok("show", self.db, "1", "--payload", "base64")
         for line in ("key version +7", "retain +yes", "ttl ms +90000",
                      "\n\neA==\n$"):
