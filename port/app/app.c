@@ -12,6 +12,9 @@
 #include "postbag/linux.h"
 
 enum { BUSY_MS = 5000, GRACE_MS = 1000, NAME_BYTES = 300 };
+/* The connection runs its own checkpoints until the engine starts.  This limit suits
+ * a small disk, and is odd enough to show whether the setup function has set one. */
+enum { SETUP_WAL_PAGES = 251 };
 
 /* ---- errors ---- */
 
@@ -123,9 +126,10 @@ static int open_connection(struct app *a, const struct postbag_config *c)
     if (rc == SQLITE_OK)
         rc = sqlite3_busy_timeout(a->parts.db, BUSY_MS);
     if (rc == SQLITE_OK)
-        rc = sqlite3_exec(a->parts.db,
-            "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0", NULL, NULL,
-            NULL);
+        rc = sqlite3_exec(
+            a->parts.db, "PRAGMA synchronous=FULL", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_wal_autocheckpoint(a->parts.db, SETUP_WAL_PAGES);
     if (rc == SQLITE_OK)
         return POSTBAG_OK;
     return postbag__app_report(a,
@@ -173,8 +177,23 @@ static void release(struct app *a)
     free(a);
 }
 
+/* Leaves the checkpoints to the engine, unless the setup function chose otherwise. */
+static void hand_over_checkpoints(sqlite3 *db)
+{
+    sqlite3_stmt *s = NULL;
+
+    if (sqlite3_prepare_v2(db, "PRAGMA wal_autocheckpoint", -1, &s, NULL) ==
+            SQLITE_OK &&
+        sqlite3_step(s) == SQLITE_ROW &&
+        sqlite3_column_int(s, 0) == SETUP_WAL_PAGES)
+        (void)sqlite3_wal_autocheckpoint(db, 0);
+    (void)sqlite3_finalize(s);
+}
+
 int postbag__app_finish(struct postbag_app **out, struct app *a, int err)
 {
+    if (err == POSTBAG_OK)
+        hand_over_checkpoints(a->parts.db);
     if (err == POSTBAG_OK)
         err = postbag__app_report(
             a, postbag_start(a->parts.engine), "the engine cannot start");

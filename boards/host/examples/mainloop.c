@@ -110,9 +110,10 @@ static struct postbag_writer *open_writer(
         "database");
     must(sqlite3_busy_timeout(ours.db, 5000), "database");
     must(run(ours.db, "PRAGMA synchronous = FULL;"
-                      "PRAGMA wal_autocheckpoint = 0;"
                       "CREATE TABLE IF NOT EXISTS keys AS SELECT 0 AS count"),
         "table");
+    /* From here on, the engine's steps run the checkpoints. */
+    must(sqlite3_wal_autocheckpoint(ours.db, 0), "database");
     must(postbag_writer_open(&w, &ours, &why), why.text);
     return w;
 }

@@ -117,6 +117,44 @@ CASE(test_sqlite_connection_is_set_up_from_the_options)
     assert_true(wal.st_size > 0);
 }
 
+/* Rewrites a table of 200 kB in 60 commits. */
+static int migrate(void *wal, struct postbag_app *opened)
+{
+    char path[160];
+
+    sql_run(opened->db, "CREATE TABLE t(n PRIMARY KEY, x)");
+    for (int i = 0; i < 60; i++)
+        sql_run(opened->db, "REPLACE INTO t VALUES (1, randomblob(200000))");
+    (void)snprintf(path, sizeof(path), "%s-wal", t.path);
+    return stat(path, wal);
+}
+
+CASE(test_commits_in_the_setup_function_keep_the_wal_small)
+{
+    struct stat wal;
+
+    config.setup = migrate;
+    config.setup_ctx = &wal;
+    assert_ok(open_at(nowhere));
+    assert_int_equal(sql_get(app->db, "PRAGMA wal_autocheckpoint"), 0);
+    assert_ok(postbag_app_close(app, 0));
+    assert_in_range(wal.st_size, 1, 2 << 20);
+}
+
+static int choose_checkpoints(void *ctx, struct postbag_app *opened)
+{
+    (void)ctx;
+    return sqlite3_wal_autocheckpoint(opened->db, 1000);
+}
+
+CASE(test_checkpoints_that_the_setup_function_chose_stay_on)
+{
+    config.setup = choose_checkpoints;
+    assert_ok(open_at(nowhere));
+    assert_int_equal(sql_get(app->db, "PRAGMA wal_autocheckpoint"), 1000);
+    assert_ok(postbag_app_close(app, 0));
+}
+
 CASE(test_app_close_reports_an_uncommitted_transaction)
 {
     assert_ok(open_at(nowhere));
