@@ -18,6 +18,7 @@
 #include "inbox/qos0_queue.h"
 #include "inbox/reply_queue.h"
 #include "inbox/session.h"
+#include "inbox/two_answers.h"
 #include "inbox/worker_pool.h"
 
 struct inbound;
@@ -50,6 +51,7 @@ struct inbound {
     struct redelivery redelivery;
     struct qos0_queue qos0;
     struct reply_queue replies;
+    struct two_answers two_answers;
     /* NULL if there are no consumers */
     struct receiver *receiver;
     /* NULL if there are no consumers */

@@ -155,6 +155,7 @@ static void flush(struct inbound *in, int64_t now_us)
 
 static int queue_replies(struct inbound *in, int64_t now_us, int did_change)
 {
+    postbag__two_answers_step(&in->two_answers, now_us, did_change);
     in->replies.is_judge = in->consumers->count > 0;
     return postbag__reply_queue_step(&in->replies, now_us, did_change);
 }
@@ -166,6 +167,7 @@ static int64_t deadline(const struct inbound *in)
     if (!in->ctx->lease->is_owner)
         return at;
     at = earlier(at, postbag__redelivery_deadline(&in->redelivery));
+    at = earlier(at, postbag__two_answers_deadline(&in->two_answers));
     at = earlier(at, postbag__polling_deadline(&in->polling));
     return earlier(at, postbag__session_deadline(&in->session));
 }
@@ -213,6 +215,10 @@ void postbag__reception_install(struct inbound *in)
     const struct engine_context *ctx = in->ctx;
 
     in->ops = &ops;
+    in->two_answers = (struct two_answers){.db = ctx->db,
+        .log = ctx->log,
+        .consumers = in->consumers,
+        .reply_dead = ctx->config->reply_dead != 0};
     in->replies = (struct reply_queue){.db = ctx->db,
         .shared = ctx->shared,
         .log = ctx->log,
