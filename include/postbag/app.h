@@ -22,7 +22,8 @@ struct postbag_app {
     size_t struct_size; /**< set by Postbag */
     struct postbag *engine;
     /** Your connection.  It has the settings that docs/connection.md describes,
-        and a busy timeout of 5 s. */
+        and a busy timeout of 5 s.  It runs its own checkpoints during the setup
+        function, and then leaves them to the engine. */
     struct sqlite3 *db;
     /** Threads may share this writer and `db`, from postbag_begin() to
         postbag_end().  The second thread waits in postbag_begin(), for up to 10 s.
@@ -37,8 +38,14 @@ struct postbag_app {
           postbag_commit() and postbag_rollback() would end that of another thread.
         - Leaving a statement unfinished after postbag_end().
 
-        If your own lock keeps the threads apart, these rules do not apply.  A
-        command handler uses the writer that it is given, never this one. */
+        If your own lock keeps the threads apart, the first three are allowed.  But
+        postbag_begin() still waits for a transaction that another thread has left
+        open.  To add to that one, skip the begin while sqlite3_get_autocommit()
+        returns 0.
+
+        A command handler uses the writer that it is given, never this one.  It runs
+        with the write lock, so never begin while you hold something that a handler
+        waits for.  If both need a mutex, see postbag_consumer_options::try_lock. */
     struct postbag_writer *writer;
     /** The device's name, for use in topics.  It is the `device` argument of
         postbag_app_open(), or the client_id in the configuration file, or "" if

@@ -28,8 +28,10 @@ POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);
 POSTBAG_API const struct postbag_port *postbag_linux_port_v4(void);
 /** @copydoc postbag_linux_port_v2 */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v5(void);
+/** @copydoc postbag_linux_port_v2 */
+POSTBAG_API const struct postbag_port *postbag_linux_port_v6(void);
 /** @cond */
-#define postbag_linux_port postbag_linux_port_v5
+#define postbag_linux_port postbag_linux_port_v6
 /** @endcond */
 
 #ifdef __cplusplus

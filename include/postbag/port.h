@@ -11,8 +11,9 @@
  * Postbag adds to the error text.  Report a lack of space or memory as
  * POSTBAG_ENOSPC or POSTBAG_ENOMEM, not as POSTBAG_EIO.
  *
- * A port keeps no global state, uses no atomics wider than 32 bits, and does
- * not change the environment, signal handlers, limits or locale.
+ * A port keeps no global state except for at_thread_exit, uses no atomics wider
+ * than 32 bits, and does not change the environment, signal handlers, limits or
+ * locale.
  */
 #ifndef POSTBAG_PORT_H
 #define POSTBAG_PORT_H
@@ -230,6 +231,16 @@ struct postbag_port {
         allows that.  A nonzero is_unused means that no other connection uses the
         -shm file.  Only then may you open and empty an existing -shm file. */
     void (*prepare_shm)(void *ctx, const char *path, int is_unused);
+    /** OPTIONAL.  Call `run` on this thread when it ends, before a join on it
+        returns.  Called for each transaction, always with the same function, which
+        must run only once. */
+    void (*at_thread_exit)(void *ctx, void (*run)(void));
+    /** OPTIONAL, for systems that can cancel threads.  Defer this thread's
+        cancellation with 1, or allow it with 0.  Return the previous setting. */
+    int (*defer_cancel)(void *ctx, int is_deferred);
+    /** OPTIONAL.  If this thread's cancellation is requested and allowed, call
+        `undo` and end the thread. */
+    void (*test_cancel)(void *ctx, void (*undo)(void *arg), void *arg);
 };
 
 #ifdef __cplusplus

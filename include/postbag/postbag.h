@@ -159,13 +159,20 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
  * of them releases the gate.  If another thread has begun on this writer, the
  * call waits until that transaction has ended.
  *
+ * A handler runs with the write lock.  So never begin while you hold something
+ * that a handler waits for, such as a mutex: nothing is stored until the call
+ * times out.  The call fails at once with EBUSY if your own thread has the lock
+ * through another writer, as it has in a handler.
+ *
  * You may run your own BEGIN IMMEDIATE and COMMIT instead.  Do not omit
  * IMMEDIATE: without it, a write that follows a read can fail with
  * SQLITE_BUSY_SNAPSHOT despite any busy timeout.  Such transactions do not queue at
  * the gate, so on a slow card they can hold the relay up if they never pause.
- * @return POSTBAG_OK, ESTATE (this thread has a transaction open), EBUSY (nothing
- *         was begun), EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @return POSTBAG_OK, ESTATE (this thread has a transaction open on `w`), EBUSY
+ *         (nothing was begun), EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.
+ *       A thread that is cancelled meanwhile ends after that wait, without a
+ *       transaction.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
 
@@ -241,7 +248,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_end(struct postbag_writer *w, int failed);
 POSTBAG_API POSTBAG_CHECK int postbag_commit(struct postbag_writer *w);
 
 /** Run ROLLBACK, and release the lock that postbag_begin() took.  Harmless if
-    no transaction is open. */
+    no transaction is open.  If a thread has ended inside its transaction, call
+    this on any other thread.  Postbag never does so by itself, because the
+    transaction may have been handed over. */
 POSTBAG_API void postbag_rollback(struct postbag_writer *w);
 
 /**
@@ -570,14 +579,17 @@ enum postbag_outcome {
  * such an attempt is not counted.
  * @param cmd  valid until you return
  * @param w    a writer on Postbag's own connection, which does not have your
- *             connection's foreign key setting, functions or attached files
+ *             connection's pragmas, functions, hooks, temporary tables or
+ *             attached files.  Use sqlite3_auto_extension() to give pragmas and
+ *             functions to both.  The log warns if only yours enforces foreign keys.
  */
 typedef enum postbag_outcome (*postbag_handler)(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w);
 
 /**
  * Subscribe a consumer, before postbag_start() or the first postbag_step().
- * Each consumer that matches a message gets its own inbox row.
+ * Each consumer that matches a message gets its own inbox row.  The log warns if
+ * two of them answer it, with a reply or a rejection.
  *
  * To store a command, Postbag needs the write lock, and waits at most
  * inbox_accept_ms for it.  Nothing is sent meanwhile.  After that wait, Postbag

@@ -217,7 +217,11 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(receipts_exempt, COUNTER, OK, \
         "Messages delivered without a receipt although receipts are on") \
     X(forward_guesses, COUNTER, WARNING, \
-        "Retained values skipped as old, which may have been new messages")
+        "Retained values skipped as old, which may have been new messages") \
+    X(transactions_damaged, STATE, CRITICAL, \
+        "Firmware whose transactions fail because the database is damaged") \
+    X(transactions_locked, STATE, CRITICAL, \
+        "Firmware that has not got the write lock for minutes")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -28,6 +28,11 @@ int64_t postbag__linux_left_us(int64_t until_us);
 int postbag__linux_random(void *ctx, void *buf, size_t len);
 int postbag__linux_uuid(void *ctx, uint8_t out[16]);
 
+/* thread_end.c */
+void postbag__linux_at_thread_exit(void *ctx, void (*run)(void));
+int postbag__linux_defer_cancel(void *ctx, int is_deferred);
+void postbag__linux_test_cancel(void *ctx, void (*undo)(void *arg), void *arg);
+
 /* wake.c */
 int postbag__linux_wake_new(void *ctx, struct postbag_wake **out);
 void postbag__linux_wake_free(void *ctx, struct postbag_wake *w);

@@ -74,13 +74,29 @@ static const struct postbag_port v4 = {
     V4_FUNCTIONS,
 };
 
+#define V5_FUNCTIONS \
+    V4_FUNCTIONS, .file_size = postbag__linux_file_size, \
+                  .prepare_shm = postbag__linux_prepare_shm
+
 static const struct postbag_port v5 = {
-    .struct_size = sizeof(v5),
-    V4_FUNCTIONS,
-    .file_size = postbag__linux_file_size,
-    .prepare_shm = postbag__linux_prepare_shm,
+    .struct_size = offsetof(struct postbag_port, at_thread_exit),
+    V5_FUNCTIONS,
 };
 
+static const struct postbag_port v6 = {
+    .struct_size = sizeof(v6),
+    V5_FUNCTIONS,
+    .at_thread_exit = postbag__linux_at_thread_exit,
+    .defer_cancel = postbag__linux_defer_cancel,
+    .test_cancel = postbag__linux_test_cancel,
+};
+
+const struct postbag_port *postbag_linux_port_v6(void)
+{
+    return &v6;
+}
+
+/* For binaries that were compiled against releases 0.5.0 to 0.7.0. */
 const struct postbag_port *postbag_linux_port_v5(void)
 {
     return &v5;

@@ -216,6 +216,10 @@ static int storage_check(void *ctx, const char *path)
                       disk is enlarged.
    prepare_shm        A full btrfs can end the process (SIGBUS).
    file_size          Postbag asks SQLite for the WAL's size.
+   at_thread_exit     A thread that ends inside a transaction can block its writer
+                      for good.
+   defer_cancel,
+   test_cancel        So can a thread that is cancelled inside a call of Postbag.
    process_id         Postbag does not refuse a handle that is used after a fork.
    guard_new,
    guard_check,

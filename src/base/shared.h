@@ -37,6 +37,9 @@ struct shared {
     /* The number of other databases that this relay serves on the same disk.  They
      * share its free space. */
     atomic_uint neighbors;
+    /* Set if a commit has followed the last failure (outbox/write_failures.h). */
+    atomic_uint has_committed;
+    atomic_uint has_warned_of_foreign_keys;
     struct meter meter;
     unsigned traits; /* enum db_trait bits that each connection needs */
 };

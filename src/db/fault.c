@@ -144,6 +144,11 @@ int postbag__db_last(struct db *db)
     return postbag__db_fault(db, sqlite3_errcode(db->handle));
 }
 
+int postbag__db_has_met_damage(struct db *db)
+{
+    return error_of(sqlite3_errcode(db->handle), "") == POSTBAG_ECORRUPT;
+}
+
 /* ---- which file failed, and why ---- */
 
 /* When a file operation fails, SQLite's error message names neither the file

@@ -15,6 +15,8 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path);
 /* Like postbag__db_fault, for the result of the last SQLite call on this
  * connection, even if the application made that call. */
 int postbag__db_last(struct db *db);
+/* Returns 1 if that last call has met damage.  db->fault stays as it is. */
+int postbag__db_has_met_damage(struct db *db);
 /*
  * Adds the affected file's name and the operating system's reason to db->fault.
  * The fault's `cause` must already be SQLite's extended result code.  `errnum` is

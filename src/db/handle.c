@@ -3,6 +3,8 @@
 
 #include <sqlite3.h>
 
+#include "base/abi.h"
+
 const char *postbag__db_path(const struct db *db)
 {
     return sqlite3_db_filename(db->handle, "main");
@@ -71,4 +73,42 @@ unsigned postbag__db_data_version(struct db *db)
     (void)sqlite3_file_control(
         db->handle, "main", SQLITE_FCNTL_DATA_VERSION, &version);
     return version;
+}
+
+int postbag__db_has_foreign_keys(struct db *db)
+{
+    int is_on = 0;
+
+    (void)sqlite3_db_config(
+        db->handle, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &is_on);
+    return is_on;
+}
+
+int postbag__db_peek_foreign_keys(struct db *db, int otherwise)
+{
+    sqlite3_mutex *mutex = sqlite3_db_mutex(db->handle);
+
+    if (mutex == NULL || sqlite3_mutex_try(mutex) != SQLITE_OK)
+        return otherwise;
+    int is_on = postbag__db_has_foreign_keys(db);
+    sqlite3_mutex_leave(mutex);
+    return is_on;
+}
+
+int postbag__db_is_reading(struct db *db)
+{
+    return sqlite3_txn_state(db->handle, "main") == SQLITE_TXN_READ;
+}
+
+void postbag__db_yield(void)
+{
+    (void)sqlite3_sleep(1);
+}
+
+int postbag__db_defer_cancel(const struct db *db, int is_deferred)
+{
+    const struct postbag_port *port = db->guard.port;
+
+    return port != NULL && POSTBAG__PORT_HAS(port, defer_cancel) &&
+           port->defer_cancel(port->ctx, is_deferred);
 }

@@ -128,4 +128,16 @@ int postbag__db_has_moved(struct db *db);
 /* Returns 1 if the connection's locking_mode is EXCLUSIVE, or cannot be read. */
 int postbag__db_is_exclusive(struct db *db);
 
+int postbag__db_has_foreign_keys(struct db *db);
+/* The same for a connection that another thread may be using.  It returns
+ * `otherwise` if the setting cannot be read at once. */
+int postbag__db_peek_foreign_keys(struct db *db, int otherwise);
+/* Returns 1 if the connection has a read transaction, and no write lock. */
+int postbag__db_is_reading(struct db *db);
+/* Sleeps very briefly, for a caller that has no port. */
+void postbag__db_yield(void);
+/* Defers or allows this thread's cancellation, and returns the previous setting.  A
+ * thread that is cancelled inside SQLite leaves the connection locked for good. */
+int postbag__db_defer_cancel(const struct db *db, int is_deferred);
+
 #endif

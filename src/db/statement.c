@@ -85,7 +85,9 @@ static int step(struct stmt *s)
         return sqlite3_step(s->handle);
     before = sqlite3_last_insert_rowid(db->handle);
     sqlite3_set_last_insert_rowid(db->handle, db->last_rowid);
+    int was_deferred = postbag__db_defer_cancel(db, 1);
     rc = sqlite3_step(s->handle);
+    (void)postbag__db_defer_cancel(db, was_deferred);
     db->last_rowid = sqlite3_last_insert_rowid(db->handle);
     sqlite3_set_last_insert_rowid(db->handle, before);
     return rc;

@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
+#include "outbox/write_failures.h"
 #include "recovery/recreate.h"
 #include "schema/schema.h"
 
@@ -623,6 +624,7 @@ int postbag__engine_step(
         *next_us_out = e->storage.file_check_us;
         return POSTBAG_ESTORAGE;
     }
+    postbag__failures_expire(&e->shared, now_us);
     changed = refresh(e, now_us, reasons);
     commits = e->db.commits;
     sends = postbag__sender_status(&e->sender).sends;

@@ -2,10 +2,12 @@
 #include "engine/storage_state.h"
 
 #include "db/write_test.h"
+#include "outbox/write_failures.h"
 
 enum {
     FILE_CHECK_US = 10 * 1000000,
     WRITE_TEST_US = 4 * 1000000,
+    LOCK_TEST_US = 30 * 1000000,
     MAX_COMMIT_PAUSE_US = 600 * 1000000,
     LOG_US = 10 * 1000000,
     /* Corruption does not go away by itself, so it is logged and retried less
@@ -73,6 +75,24 @@ static int test_commit(struct storage_state *s, int64_t now_us)
     return 1;
 }
 
+/* Tries the write lock while nobody commits, and writes nothing.  A firmware that is
+ * locked out would otherwise look like one that has nothing to store. */
+static void test_lock(struct storage_state *s, int64_t now_us, int has_changed)
+{
+    int err = POSTBAG_OK;
+
+    if (!has_changed) {
+        if (now_us < s->lock_test_us)
+            return;
+        err = postbag__begin_now(s->ctx->db);
+        if (err == POSTBAG_OK)
+            postbag__rollback(s->ctx->db);
+    }
+    s->lock_test_us =
+        now_us + (err == POSTBAG_EBUSY ? WRITE_TEST_US : LOCK_TEST_US);
+    postbag__failures_note_begin(s->ctx->shared, &s->locked_since_s, err);
+}
+
 int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     const char *lock_path, int has_changed)
 {
@@ -80,6 +100,7 @@ int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     int was_failing = write_error(s) != POSTBAG_OK;
     int has_failed = 0;
 
+    test_lock(s, now_us, has_changed);
     /* has_changed means that some commit has succeeded.  So if our last test of
      * committing failed, repeat the test soon, because the fault may be gone.  Keep
      * s->commit_error until then: the successful commit may have had no fsync, so

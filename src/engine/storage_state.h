@@ -31,6 +31,9 @@ struct storage_state {
      * uncommitted frame.  That frame is remembered here, so that it does not cause
      * another test. */
     uint32_t harmless_frame;
+    int64_t
+        lock_test_us; /* when to try the write lock, unless a commit comes */
+    atomic_uint locked_since_s; /* belongs to outbox/write_failures.h */
 };
 
 /* Updates has_moved if a check is due.  Returns 1 if this call has found that

@@ -64,7 +64,7 @@ int postbag_writer_open(struct postbag_writer **out,
     if (!mine.allow_no_busy_timeout && postbag__db_file(&w->db) != NULL)
         err = check_busy_timeout(w);
     if (err == POSTBAG_OK)
-        err = postbag__writer_turn_open(&w->turn, &w->db, w->port);
+        err = postbag__writer_turn_open(&w->turn, &w->listed, w->port);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &w->db.fault);
         postbag_writer_close(w);

@@ -33,6 +33,7 @@
 #include "inbox/inbox_room.h"
 #include "inbox/reply.h"
 #include "inbox/versions/versions.h"
+#include "outbox/write_failures.h"
 #include "outbox/writer.h"
 
 /* This text is stored in inbox.error, so it is part of the database format. */
@@ -115,6 +116,24 @@ static int end(struct handling *h, int err)
 
 /* ---- open and close ---------------------------------------------------- */
 
+/* Postbag does not switch foreign keys on by itself, because a handler's REPLACE
+ * could then delete rows.  Its own consumer uses none of the application's tables. */
+static void check_foreign_keys(
+    struct handling *h, const struct consumer *consumer)
+{
+    struct shared *s = h->config.shared;
+
+    if (s != NULL && consumer->handler != NULL &&
+        strcmp(consumer->name, "postbag") != 0 &&
+        postbag__open_writer_lacks_foreign_keys(&h->writer->listed) &&
+        !atomic_exchange(&s->has_warned_of_foreign_keys, 1))
+        postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "your connection enforces foreign keys, but that of the handlers "
+            "does"
+            " not: switch them on for all connections with "
+            "sqlite3_auto_extension");
+}
+
 int postbag__handling_open(struct handling *h, const struct inbox_config *c)
 {
     int err;
@@ -136,6 +155,8 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
         return err;
     h->writer->is_for_handlers = 1;
     h->writer->reply_topics = c->reply_topics == NULL ? "" : c->reply_topics;
+    for (size_t i = 0; i < c->consumers->count; i++)
+        check_foreign_keys(h, &c->consumers->list[i]);
     postbag__deny_transactions(&h->db, &h->in_handler);
     return postbag__rollback_prepare(&h->db);
 }
@@ -335,12 +356,18 @@ static struct outcome call_handler(struct handling *h,
     command.reason = o.reason;
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
     postbag__guard_note_write_lock(&h->writer->db);
+    check_foreign_keys(h, consumer);
+    postbag__open_writer_hold(
+        &h->writer->listed, h->config.port, consumer->name);
     h->in_handler = 1;
     set_in_handler(h, 1);
     o.is = consumer->handler(consumer->ctx, &command, h->writer);
     set_in_handler(h, 0);
     h->in_handler = 0;
+    postbag__open_writer_release(&h->writer->listed);
     fault = handler_fault(h);
+    if (fault->code == POSTBAG_ECORRUPT)
+        postbag__failures_note_damage(h->config.shared);
     if (fault->code == POSTBAG_ENOSPC)
         postbag__note_full(h->config.shared);
     if (!postbag__in_transaction(&h->db)) {

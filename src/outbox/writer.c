@@ -5,6 +5,7 @@
  */
 #include "outbox/writer.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/abi.h"
@@ -17,6 +18,7 @@
 #include "db/wal.h"
 #include "outbox/message.h"
 #include "outbox/row.h"
+#include "outbox/write_failures.h"
 
 /* A thread waits behind several transactions, so it may meet two stalls of a card. */
 enum { BEGIN_TIMEOUT_MS = 2 * DB_STALL_MS };
@@ -85,6 +87,7 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
         postbag_writer_close(w);
         return err;
     }
+    postbag__open_writer_add(&w->listed, &w->db);
     *out = w;
     return POSTBAG_OK;
 }
@@ -93,6 +96,7 @@ void postbag_writer_close(struct postbag_writer *w)
 {
     if (w == NULL || postbag__is_forked(&w->db))
         return;
+    postbag__open_writer_remove(&w->listed);
     if (w->holds_gate)
         postbag__lobby_leave(w->shared, w->ticket);
     postbag__writer_turn_close(&w->turn);
@@ -118,9 +122,17 @@ const struct postbag_fault *postbag_writer_fault(const struct postbag_writer *w)
 
 static void leave_gate(struct postbag_writer *w)
 {
+    postbag__open_writer_release(&w->listed);
     if (w->holds_gate)
         postbag__lobby_leave(w->shared, w->ticket);
     w->holds_gate = w->is_nested = 0;
+}
+
+/* Reports damage that this call, or the application's last statement, has met. */
+static void note_damage(struct postbag_writer *w, int err)
+{
+    if (err == POSTBAG_ECORRUPT || postbag__db_has_met_damage(&w->db))
+        postbag__failures_note_damage(w->shared);
 }
 
 /* Ends a call that had the writer's turn, and returns `err`.  If the turn passes to
@@ -129,6 +141,7 @@ static int pass_turn(struct postbag_writer *w, int err)
 {
     int has_failed = err != POSTBAG_OK || postbag__fault_is_new(&w->db.fault);
 
+    note_damage(w, err);
     if (w->turn.gate != NULL)
         postbag__fault_keep(
             &w->db.fault, has_failed && !w->holds_gate ? &w->db.fault : NULL);
@@ -142,15 +155,33 @@ static int fail_outside(struct postbag_writer *w, int code)
 {
     struct postbag_fault why;
 
-    if (code == POSTBAG_EBUSY)
+    if (code == POSTBAG_EBUSY) {
         (void)postbag__fail(&why, code,
             "other threads kept this writer for %lu ms: end each postbag_begin"
             " with postbag_end, or raise begin_timeout_ms",
             (unsigned long)w->begin_timeout_ms);
-    else
+        postbag__open_writers_explain(&w->listed, &why);
+    } else {
         (void)postbag__fail(&why, code, "this thread has no open transaction");
+    }
     postbag__fault_keep(&w->db.fault, &why);
     return code;
+}
+
+/* Names the cause of a begin that did not get the write lock. */
+static int explain_busy(struct postbag_writer *w, int err)
+{
+    struct postbag_fault *why = &w->db.fault;
+
+    if (err == POSTBAG_EBUSY && why->cause != 0 &&
+        postbag__db_is_reading(&w->db))
+        (void)snprintf(why->text, sizeof(why->text),
+            "database is locked, since a SELECT is open on this connection: "
+            "reset"
+            " or finalize each statement before the next begin");
+    else if (err == POSTBAG_EBUSY)
+        postbag__open_writers_explain(&w->listed, why);
+    return err;
 }
 
 static int begin(struct postbag_writer *w, int64_t until_us)
@@ -177,6 +208,7 @@ static int begin(struct postbag_writer *w, int64_t until_us)
     err = postbag__begin_now(&w->db);
     if (err == POSTBAG_OK) {
         w->ticket = postbag__lobby_ticket(w->shared);
+        postbag__open_writer_hold(&w->listed, w->port, NULL);
         return err;
     }
     leave_gate(w);
@@ -186,19 +218,42 @@ static int begin(struct postbag_writer *w, int64_t until_us)
     return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
 }
 
+static int wait_and_begin(struct postbag_writer *w)
+{
+    struct postbag_fault why;
+
+    if (postbag__open_writers_check_deadlock(&w->listed, &why) != POSTBAG_OK) {
+        postbag__fault_keep(&w->db.fault, &why);
+        return why.code;
+    }
+    int64_t until_us =
+        w->port->mono_us(w->port->ctx) + (int64_t)w->begin_timeout_ms * 1000;
+    return postbag__writer_turn_wait(&w->turn, until_us)
+               ? pass_turn(w, explain_busy(w, begin(w, until_us)))
+               : fail_outside(w, POSTBAG_EBUSY);
+}
+
+static void undo_begin(void *w)
+{
+    postbag_rollback(w);
+}
+
 int postbag_begin(struct postbag_writer *w)
 {
     int err = postbag__guard_check_process(&w->db);
 
     if (err != POSTBAG_OK)
         return err;
-    int64_t until_us =
-        w->port->mono_us(w->port->ctx) + (int64_t)w->begin_timeout_ms * 1000;
-    err = postbag__writer_turn_wait(&w->turn, until_us)
-              ? pass_turn(w, begin(w, until_us))
-              : fail_outside(w, POSTBAG_EBUSY);
+    int was_deferred = postbag__db_defer_cancel(&w->db, 1);
+    err = wait_and_begin(w);
+    postbag__failures_note_begin(w->shared, &w->locked_since_s, err);
+    (void)postbag__db_defer_cancel(&w->db, was_deferred);
+    /* A thread that was cancelled while it waited must end here.  Its next
+     * cancellation point would probably be inside SQLite. */
     if (err != POSTBAG_OK)
-        postbag__writer_turn_note_failed_begin();
+        postbag__writer_turn_note_failed_begin(&w->turn);
+    else if (POSTBAG__PORT_HAS(w->port, test_cancel))
+        w->port->test_cancel(w->port->ctx, undo_begin, w);
     return err;
 }
 
@@ -231,6 +286,7 @@ int postbag__writer_check_transaction(
 
 void postbag__writer_committed(struct postbag_writer *w, int is_full)
 {
+    postbag__failures_note_commit(w->shared);
     if (w->newest == 0 || w->shared == NULL)
         return;
     if (is_full)
@@ -270,6 +326,7 @@ static int commit(struct postbag_writer *w)
     int is_full;
     int err;
 
+    note_damage(w, POSTBAG_OK);
     if (!postbag__in_transaction(&w->db)) {
         leave_gate(w);
         return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
@@ -293,13 +350,17 @@ int postbag_commit(struct postbag_writer *w)
 
     if (err != POSTBAG_OK)
         return err;
-    return postbag__writer_turn_claim(&w->turn, 0)
-               ? pass_turn(w, commit(w))
-               : fail_outside(w, POSTBAG_ENOTXN);
+    int was_deferred = postbag__db_defer_cancel(&w->db, 1);
+    err = postbag__writer_turn_claim(&w->turn, 0)
+              ? pass_turn(w, commit(w))
+              : fail_outside(w, POSTBAG_ENOTXN);
+    (void)postbag__db_defer_cancel(&w->db, was_deferred);
+    return err;
 }
 
 static void rollback(struct postbag_writer *w)
 {
+    note_damage(w, POSTBAG_OK);
     postbag__rollback(&w->db);
     w->newest = 0;
     leave_gate(w);
@@ -307,8 +368,11 @@ static void rollback(struct postbag_writer *w)
 
 void postbag_rollback(struct postbag_writer *w)
 {
-    if (postbag__is_forked(&w->db) || !postbag__writer_turn_claim(&w->turn, 1))
+    if (postbag__is_forked(&w->db) ||
+        !(postbag__writer_turn_claim(&w->turn, 1) ||
+            postbag__writer_turn_claim_orphan(&w->turn)))
         return;
+    int was_deferred = postbag__db_defer_cancel(&w->db, 1);
     rollback(w);
     /* If this thread has a copy of its error already, the writer's own fault may be
      * that of another thread by now. */
@@ -316,6 +380,7 @@ void postbag_rollback(struct postbag_writer *w)
         (void)pass_turn(w, POSTBAG_OK);
     else
         postbag__writer_turn_pass(&w->turn, 0);
+    (void)postbag__db_defer_cancel(&w->db, was_deferred);
 }
 
 /* Returns the error that made this transaction fail.  Call it before the rollback,
@@ -383,7 +448,10 @@ int postbag_end(struct postbag_writer *w, int failed)
     /* Other threads may have used the writer since this thread's begin failed. */
     if (follows_failed_begin)
         w->db.fault = *own;
-    return pass_turn(w, end(w, failed));
+    int was_deferred = postbag__db_defer_cancel(&w->db, 1);
+    err = pass_turn(w, end(w, failed));
+    (void)postbag__db_defer_cancel(&w->db, was_deferred);
+    return err;
 }
 
 /* ---- put ---- */
@@ -500,6 +568,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err, "no random bytes for an id");
     err = insert(w, &mine, &id);
+    note_damage(w, err);
     if (err != POSTBAG_OK)
         return err;
     w->newest = postbag__last_rowid(&w->db);

@@ -19,6 +19,8 @@ struct postbag_writer {
     struct gauge gauge;
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
+    struct open_writer listed;
+    atomic_uint locked_since_s; /* belongs to write_failures.h */
     struct writer_turn turn;
     int holds_gate;
     unsigned ticket; /* from postbag__lobby_ticket */

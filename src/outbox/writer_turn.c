@@ -9,33 +9,22 @@
 #include "postbag/port.h"
 
 static _Thread_local struct {
-    unsigned id;
     const struct writer_turn
         *began_on; /* where this thread last called begin */
     int has_failed_begin;
 } me;
 
-/* The address of `me` is no id, because a new thread may get it again. */
-static unsigned my_id(void)
-{
-    static atomic_uint last_id;
-
-    while (me.id == 0)
-        me.id = atomic_fetch_add(&last_id, 1) + 1;
-    return me.id;
-}
-
-int postbag__writer_turn_open(
-    struct writer_turn *t, struct db *db, const struct postbag_port *port)
+int postbag__writer_turn_open(struct writer_turn *t,
+    const struct open_writer *writer, const struct postbag_port *port)
 {
     t->port = port;
-    t->db = db;
+    t->writer = writer;
     int err = port->gate_new == NULL ? POSTBAG_OK
                                      : port->gate_new(port->ctx, &t->gate);
 
     return err == POSTBAG_OK
                ? err
-               : postbag__fail(&db->fault, err, "the port has no gate");
+               : postbag__fail(&writer->db->fault, err, "the port has no gate");
 }
 
 void postbag__writer_turn_close(struct writer_turn *t)
@@ -45,7 +34,7 @@ void postbag__writer_turn_close(struct writer_turn *t)
     if (t->parked != 0)
         t->port->gate_leave(t->port->ctx, t->gate);
     t->port->gate_free(t->port->ctx, t->gate);
-    postbag__fault_keep(&t->db->fault, NULL);
+    postbag__fault_keep(&t->writer->db->fault, NULL);
 }
 
 static int enter(struct writer_turn *t, int64_t until_us)
@@ -64,7 +53,7 @@ int postbag__writer_turn_wait(struct writer_turn *t, int64_t until_us)
 {
     unsigned parked = t->parked;
     unsigned owner = t->owner;
-    unsigned id = my_id();
+    unsigned id = postbag__thread_id();
 
     me.began_on = t;
     me.has_failed_begin = 0;
@@ -72,9 +61,11 @@ int postbag__writer_turn_wait(struct writer_turn *t, int64_t until_us)
         return 1;
     /* A parked turn without a transaction means a plain COMMIT.  But SQLite may also
      * have rolled back after an error, and the owner is then about to end its turn.
-     * So take over only in programs whose threads have never overlapped. */
-    if (parked != 0 && !t->is_contended && !postbag__in_transaction(t->db) &&
-        unpark(t, parked)) {
+     * So take over only in programs whose threads have never overlapped, or if the
+     * owner has ended. */
+    if (parked != 0 &&
+        (!t->is_contended || postbag__open_writer_is_orphaned(t->writer)) &&
+        !postbag__in_transaction(t->writer->db) && unpark(t, parked)) {
         t->displaced = owner;
         return 1;
     }
@@ -94,8 +85,9 @@ static int is_cleaning_up(struct writer_turn *t, int is_rollback)
         return 0;
     return me.has_failed_begin ||
            (is_rollback &&
-               (t->is_contended || t->displaced == me.id ||
-                   postbag__fault_own(&t->db->fault) != &t->db->fault));
+               (t->is_contended || t->displaced == postbag__thread_id() ||
+                   postbag__fault_own(&t->writer->db->fault) !=
+                       &t->writer->db->fault));
 }
 
 int postbag__writer_turn_claim(struct writer_turn *t, int is_rollback)
@@ -103,11 +95,19 @@ int postbag__writer_turn_claim(struct writer_turn *t, int is_rollback)
     if (t->gate == NULL)
         return 1;
     unsigned parked = t->parked;
-    int may_unpark = t->owner == my_id() || !is_cleaning_up(t, is_rollback);
+    int may_unpark =
+        t->owner == postbag__thread_id() || !is_cleaning_up(t, is_rollback);
 
     if (me.began_on == t)
         me.has_failed_begin = 0;
     return (may_unpark && unpark(t, parked)) || enter(t, 0);
+}
+
+int postbag__writer_turn_claim_orphan(struct writer_turn *t)
+{
+    unsigned parked = t->parked;
+
+    return postbag__open_writer_is_orphaned(t->writer) && unpark(t, parked);
 }
 
 void postbag__writer_turn_pass(struct writer_turn *t, int stays_open)
@@ -119,12 +119,13 @@ void postbag__writer_turn_pass(struct writer_turn *t, int stays_open)
         t->port->gate_leave(t->port->ctx, t->gate);
         return;
     }
-    t->owner = my_id();
+    t->owner = postbag__thread_id();
     t->parked = 2 * ++t->parks + 1;
 }
 
-void postbag__writer_turn_note_failed_begin(void)
+void postbag__writer_turn_note_failed_begin(const struct writer_turn *t)
 {
+    me.began_on = t;
     me.has_failed_begin = 1;
 }
 

@@ -18,11 +18,11 @@
 
 #include <stdatomic.h>
 
-#include "db/handle.h"
+#include "outbox/open_writers.h"
 
 struct writer_turn {
     const struct postbag_port *port;
-    struct db *db;
+    const struct open_writer *writer;
     struct postbag_gate *gate; /* is held for the whole turn */
     unsigned parks;            /* counts how often the turn was parked */
     /* While the turn is parked, this is an odd number made from `parks`.  Otherwise
@@ -37,8 +37,8 @@ struct writer_turn {
 };
 
 /* Gives the turn its gate, unless the port has no gates. */
-POSTBAG_CHECK int postbag__writer_turn_open(
-    struct writer_turn *t, struct db *db, const struct postbag_port *port);
+POSTBAG_CHECK int postbag__writer_turn_open(struct writer_turn *t,
+    const struct open_writer *writer, const struct postbag_port *port);
 void postbag__writer_turn_close(struct writer_turn *t);
 
 /* Gets the turn in order to begin a transaction.  Returns 0 if another thread still
@@ -47,13 +47,15 @@ int postbag__writer_turn_wait(struct writer_turn *t, int64_t until_us);
 /* Gets the turn in order to end a transaction, without waiting.  Returns 0 if the
  * transaction is another thread's, so that the caller must leave it alone. */
 int postbag__writer_turn_claim(struct writer_turn *t, int is_rollback);
-/* Call this after either function has returned 1.  It parks the turn if the
+/* Gets the turn if the thread that began the transaction has ended. */
+int postbag__writer_turn_claim_orphan(struct writer_turn *t);
+/* Call this after one of those has returned 1.  It parks the turn if the
  * transaction stays open, and otherwise passes it to the next thread. */
 void postbag__writer_turn_pass(struct writer_turn *t, int stays_open);
 
 /* Records whether this thread's begin has failed.  The next call on the turn
  * clears the record. */
-void postbag__writer_turn_note_failed_begin(void);
+void postbag__writer_turn_note_failed_begin(const struct writer_turn *t);
 int postbag__writer_turn_has_failed_begin(const struct writer_turn *t);
 
 #endif

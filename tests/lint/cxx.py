@@ -75,7 +75,7 @@ class Cxx(unittest.TestCase):
         self.assertEqual(names - asked,
                          {"postbag_linux_port", "postbag_linux_port_v2",
                           "postbag_linux_port_v3", "postbag_linux_port_v4",
-                          "postbag_linux_port_v5"})
+                          "postbag_linux_port_v5", "postbag_linux_port_v6"})
 
 
 if __name__ == "__main__":

@@ -67,6 +67,10 @@ static int act_texts(struct torture *t)
         "an old port has grown");
     EXPECT(t,
         NOTE_BARE(t, postbag_linux_port_v5)->struct_size ==
+            offsetof(struct postbag_port, at_thread_exit),
+        "an old port has grown");
+    EXPECT(t,
+        NOTE_BARE(t, postbag_linux_port_v6)->struct_size ==
             sizeof(struct postbag_port),
         "the newest port has another size");
     const struct postbag_command made = {.struct_size = sizeof(made)};

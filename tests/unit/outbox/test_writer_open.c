@@ -227,7 +227,8 @@ CASE(test_begin_fails_while_another_writer_holds_the_in_process_lock)
 
     assert_ok(postbag_begin(other));
     assert_int_equal(postbag_begin(d->w), POSTBAG_EBUSY);
-    assert_has(postbag_writer_fault(d->w)->text, "kept the write lock");
+    assert_has(
+        postbag_writer_fault(d->w)->text, "this thread has the write lock");
     assert_true(sqlite3_get_autocommit(d->t.app));
     assert_ok(postbag_commit(other));
     assert_ok(postbag_begin(d->w));

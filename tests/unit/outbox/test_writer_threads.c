@@ -131,6 +131,7 @@ static int set_up(void **state)
     f->port.gate_enter = enter_and_count;
     c.db_path = f->t.path;
     c.port = &f->port;
+    c.single_connection = 1;
     c.transport = &fake_transport_new()->base;
     assert_ok(postbag_open(&f->engine, &c, NULL));
     share_writer(f, f->engine, LONG_MS);
@@ -432,6 +433,169 @@ CASE(test_nested_begin_fails_at_once_while_another_thread_waits)
     assert_stored(f, 2);
 }
 
+/* ---- mistakes with locks ---- */
+
+static void close_with_connection(struct postbag_writer *w)
+{
+    struct sqlite3 *db = postbag_writer_db(w);
+
+    postbag_writer_close(w);
+    assert_int_equal(sqlite3_close(db), SQLITE_OK);
+}
+
+CASE(test_begin_fails_at_once_if_its_thread_has_the_lock_on_another_writer)
+{
+    for (int i = 0; i < 2; i++) {
+        struct postbag_writer *other = open_writer(
+            f, tempdb_connect(&f->t), i == 0 ? f->engine : NULL, SHORT_MS);
+
+        assert_ok(begin_and_write(f->w));
+        assert_int_equal(store(other), POSTBAG_EBUSY);
+        assert_has(postbag_writer_fault(other)->text, "this thread has the");
+        assert_int_equal(sem_trywait(&queued), -1);
+        assert_ok(i == 0 ? end_well(f->w) : commit_by_sql(f->w));
+        assert_ok(store(other));
+        close_with_connection(other);
+    }
+    assert_stored(f, 4);
+}
+
+CASE(test_thread_may_have_transactions_on_two_databases)
+{
+    struct tempdb t;
+
+    tempdb_make_outbox(&t);
+    struct postbag_writer *other = open_writer(f, t.app, NULL, SHORT_MS);
+    assert_ok(postbag_begin(other));
+    assert_ok(store(f->w));
+    assert_ok(end_well(other));
+    postbag_writer_close(other);
+    tempdb_remove(&t);
+}
+
+/* One of the two threads waits for the write lock, and the other for the writer. */
+static enum postbag_outcome wait_for_threads(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    struct fixture *f = ctx;
+
+    (void)cmd;
+    (void)w;
+    start(f->a, store);
+    start(f->b, store);
+    assert_int_equal(finish(f->a), POSTBAG_EBUSY);
+    assert_int_equal(finish(f->b), POSTBAG_EBUSY);
+    return POSTBAG_DONE;
+}
+
+CASE(test_timeout_names_the_handler_and_the_rule)
+{
+    int did;
+
+    share_writer(f, f->engine, SHORT_MS);
+    assert_ok(postbag_on(f->engine, "meter", "cmd", wait_for_threads, f));
+    sql_run(f->t.app,
+        "INSERT INTO inbox(consumer, id, topic, payload, received_ms)"
+        " VALUES ('meter', 'a', 'cmd', '', 0)");
+    assert_ok(postbag_work(f->engine, &did));
+    for (const struct actor *a = f->a; a <= f->b; a++) {
+        assert_has(a->fault.text, "the handler of consumer meter");
+        assert_has(a->fault.text, "never begin while you hold");
+    }
+}
+
+/* ---- threads that end ---- */
+
+static void *begin_and_return(void *w)
+{
+    return begin_and_write(w) == POSTBAG_OK ? NULL : w;
+}
+
+static void *begin_and_be_cancelled(void *w)
+{
+    if (postbag_begin(w) == POSTBAG_OK && pthread_cancel(pthread_self()) == 0)
+        pthread_testcancel();
+    return w;
+}
+
+static void *be_cancelled_in_commit(void *w)
+{
+    if (begin_and_write(w) == POSTBAG_OK &&
+        pthread_cancel(pthread_self()) == 0 && end_well(w) == POSTBAG_OK)
+        pthread_testcancel();
+    return w;
+}
+
+static void *commit_by_sql_and_return(void *w)
+{
+    return begin_and_write(w) || commit_by_sql(w) ? w : NULL;
+}
+
+static void run_thread(struct fixture *f, void *(*body)(void *))
+{
+    pthread_t thread;
+    void *result;
+
+    assert_ok(pthread_create(&thread, NULL, body, f->w));
+    assert_ok(pthread_join(thread, &result));
+    assert_ptr_not_equal(result, f->w);
+}
+
+CASE(test_rollback_ends_the_transaction_of_a_thread_that_has_ended)
+{
+    share_writer(f, f->engine, SHORT_MS);
+    for (int i = 0; i < 4; i++) {
+        run_thread(f, i < 2 ? begin_and_return : begin_and_be_cancelled);
+        assert_int_equal(
+            call(f->a, i % 2 == 0 ? store : postbag_begin), POSTBAG_EBUSY);
+        assert_has(f->a->fault.text, "postbag_rollback");
+        assert_false(sqlite3_get_autocommit(f->t.app));
+        assert_ok(call(f->a, roll_back));
+        assert_ok(call(f->a, store));
+        assert_stored(f, i + 1);
+    }
+}
+
+CASE(test_transaction_of_a_thread_that_has_ended_can_still_commit)
+{
+    share_writer(f, f->engine, SHORT_MS);
+    run_thread(f, begin_and_return);
+    assert_int_equal(call(f->a, store), POSTBAG_EBUSY);
+    assert_ok(call(f->b, end_well));
+    assert_stored(f, 1);
+}
+
+CASE(test_thread_that_ends_after_a_plain_commit_leaves_the_writer_free)
+{
+    overlap(f);
+    run_thread(f, commit_by_sql_and_return);
+    assert_ok(store(f->w));
+    assert_stored(f, 4);
+}
+
+CASE(test_cancellation_waits_for_the_commit)
+{
+    run_thread(f, be_cancelled_in_commit);
+    assert_ok(store(f->w));
+    assert_stored(f, 2);
+}
+
+CASE(test_thread_that_is_cancelled_in_its_begin_leaves_no_transaction)
+{
+    pthread_t thread;
+    void *result;
+
+    assert_ok(begin_and_write(f->w));
+    assert_ok(pthread_create(&thread, NULL, begin_and_return, f->w));
+    await(&queued);
+    assert_ok(pthread_cancel(thread));
+    assert_ok(end_well(f->w));
+    assert_ok(pthread_join(thread, &result));
+    assert_non_null(result);
+    assert_ok(store(f->w));
+    assert_stored(f, 2);
+}
+
 /* ---- the engine's turn ---- */
 
 static int64_t owners(struct sqlite3 *db)
@@ -469,11 +633,8 @@ CASE(test_engine_waits_for_one_transaction_however_many_threads_queue)
     assert_int_equal(sem_trywait(&queued), -1); /* it has kept its place */
     assert_ok(postbag_end(f->w, 0));
     for (struct actor *a = f->actors; a < f->actors + THREADS; a++) {
-        struct sqlite3 *db = postbag_writer_db(a->w);
-
         assert_ok(finish(a));
-        postbag_writer_close(a->w);
-        assert_int_equal(sqlite3_close(db), SQLITE_OK);
+        close_with_connection(a->w);
     }
     assert_int_equal(sql_get(f->t.app, "SELECT sum(n) FROM state"), THREADS);
 }

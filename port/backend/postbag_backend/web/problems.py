@@ -191,6 +191,14 @@ PROBLEMS = {
     "stalled": (
         "Its relay cannot continue.",
         "Run `postbag status` on the gateway, which names the cause."),
+    "transactions_damaged": (
+        "Its firmware cannot store, because the database is damaged.",
+        "Salvage the database with `postbag doctor` on the gateway, and"
+        " suspect its storage."),
+    "transactions_locked": (
+        "Its firmware cannot store, because the database stays locked.",
+        "Read the cause in the log on the gateway, and restart the program"
+        " that holds the lock."),
     "unconfirmed": (
         "A delivered message has waited too long for its receipt.",
         "Wait if a resend is under way. Otherwise check `postbag-backend"
