@@ -10,7 +10,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(POSTBAG_SOURCE)
   add_subdirectory(${POSTBAG_SOURCE} postbag)
 else()
-  find_package(postbag 0.7 REQUIRED)
+  find_package(postbag 0.8 REQUIRED)
 endif()
 find_package(Threads REQUIRED)
 
@@ -19,12 +19,13 @@ add_compile_options(-Wall -Wextra)
 # A 32-bit CPU needs these for large files and for dates after 2038.
 add_compile_definitions(_FILE_OFFSET_BITS=64 _TIME_BITS=64)
 
-# This part uses no hardware, threads or network, so the tests run anywhere.
-add_library(logic STATIC src/commands.c src/db.c src/sensors.c src/settings.c)
+# This part has no drivers, threads or network, so the tests run anywhere.
+add_library(logic STATIC src/commands.c src/db.c src/leak_test.c src/schema.c
+  src/sensors.c src/settings.c)
 target_include_directories(logic PUBLIC src)
 target_link_libraries(logic PUBLIC postbag::linux postbag::postbag)
 
-add_executable(firmware src/main.c src/hardware.c src/sampling.c)
+add_executable(firmware src/main.c src/hardware.c src/sampling.c src/watchdog.c)
 target_link_libraries(firmware PRIVATE logic postbag::paho Threads::Threads)
 
 configure_file(firmware.service.in firmware.service @ONLY)
@@ -37,9 +38,11 @@ if(FIRMWARE_TESTS)
     message(FATAL_ERROR "Install libcmocka-dev, or give -DFIRMWARE_TESTS=OFF")
   endif()
   enable_testing()
-  foreach(name commands sensors settings)
-    add_executable(test_${name} tests/test_${name}.c tests/fixture.c)
-    target_link_libraries(test_${name} PRIVATE logic ${CMOCKA})
+  add_library(fixture OBJECT tests/fixture.c tests/mock_hardware.c)
+  target_link_libraries(fixture PUBLIC logic ${CMOCKA})
+  foreach(name commands schema sensors settings)
+    add_executable(test_${name} tests/test_${name}.c)
+    target_link_libraries(test_${name} PRIVATE fixture)
     add_test(NAME ${name} COMMAND test_${name})
   endforeach()
 endif()

@@ -59,6 +59,9 @@ typedef enum postbag_outcome (*postbag_slow_part)(
  * directly after the slow part, so ctx needs no lock unless consumers share it.
  * A command's expiry is checked only before the slow part.
  *
+ * Any other consumer whose filter matches gets the command too.  Its handler must
+ * return POSTBAG_DONE without a reply, or the sender gets two answers.
+ *
  * The handler may be skipped, so do not rely on it to free what the slow part
  * has left in ctx.  Free that in the next slow part, or after postbag_close().
  * @param slow     runs outside any transaction

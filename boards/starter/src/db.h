@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The firmware's tables, and helpers for its transactions.  Each function returns
- * 0 on success.  Threads share one writer, so they may run SQL and put messages
- * only between postbag_begin() and db_end(). */
+/* Helpers for the firmware's transactions.  Each function returns 0 on success.
+ * Threads share one writer, so they may run SQL and put messages only between
+ * postbag_begin() and db_end(). */
 #ifndef FIRMWARE_DB_H
 #define FIRMWARE_DB_H
 
@@ -21,8 +21,6 @@ struct db_value {
 #define DB_TEXT(x) ((struct db_value){.kind = DB_IS_TEXT, .text = (x)})
 #define DB_NUMBER(x) ((struct db_value){.kind = DB_IS_NUMBER, .number = (x)})
 
-int db_create_tables(sqlite3 *db);
-
 /* Runs one statement.  `values` and `result` may be NULL.  *result gets the first
  * column of the first row, or NULL if there is none.  Free it with sqlite3_free(),
  * also after a failure. */
@@ -36,5 +34,10 @@ int db_put(struct postbag_writer *w, const char *device, const char *subtopic,
 
 /* Commits, or rolls back if `failed` is nonzero.  Logs the cause of a failure. */
 int db_end(struct postbag_writer *w, int failed);
+
+/* Like db_run(), for the slow part of a command, which has no writer.  `sql` gets
+ * the command's JSON arguments as ?1, and cannot use the firmware's tables. */
+int db_read_arguments(
+    const struct postbag_command *cmd, const char *sql, char **result);
 
 #endif

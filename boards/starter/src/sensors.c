@@ -8,10 +8,11 @@
 
 /* Each statement changes the state and returns the message, if there is a change. */
 static const char record_sql[] =
-    "REPLACE INTO reading VALUES (?1, round(?2, 2))"
+    "INSERT INTO reading(sensor, value) VALUES (?1, round(?2, 2))"
+    " ON CONFLICT DO UPDATE SET value = excluded.value"
     " RETURNING json_object('sensor', ?1, 'value', round(?2, 2))";
 static const char raise_sql[] =
-    "INSERT OR IGNORE INTO alarm VALUES (?1) RETURNING"
+    "INSERT OR IGNORE INTO alarm(sensor) VALUES (?1) RETURNING"
     " json_object('sensor', ?1, 'value', round(?2, 2), 'alarm', 'raised')";
 static const char clear_sql[] =
     "DELETE FROM alarm WHERE sensor = ?1 RETURNING"

@@ -38,8 +38,9 @@ static const char remove_sql[] =
     WITH_GIVEN "DELETE FROM setting"
                " WHERE name IN (SELECT name FROM given WHERE value IS NULL)";
 static const char store_sql[] =
-    WITH_GIVEN "REPLACE INTO setting SELECT name, value FROM given"
-               " WHERE value IS NOT NULL AND refusal IS NULL";
+    WITH_GIVEN "INSERT INTO setting(name, value) SELECT name, value FROM given"
+               " WHERE value IS NOT NULL AND refusal IS NULL"
+               " ON CONFLICT DO UPDATE SET value = excluded.value";
 static const char reply_sql[] = WITH_GIVEN
     "SELECT json_object("
     " 'values', json((SELECT json_group_object(name, value) FROM held)),"

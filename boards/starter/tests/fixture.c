@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "commands.h"
+#include "schema.h"
 
 static int execute(void *db, const char *sql)
 {
@@ -19,10 +20,10 @@ int fixture_open(void **state)
         .allow_no_busy_timeout = 1,
         .reply_topics = "gw/gw1/res/#"};
     struct postbag_writer *w = NULL;
-    int failed = sqlite3_open(":memory:", &config.db) ||
+    int failed = schema_configure_connections() ||
+                 sqlite3_open(":memory:", &config.db) ||
                  postbag_admin_init_sql(0, execute, config.db, NULL) ||
-                 db_create_tables(config.db) ||
-                 postbag_writer_open(&w, &config, NULL);
+                 postbag_writer_open(&w, &config, NULL) || schema_migrate(w);
 
     *state = w;
     return failed;
@@ -52,16 +53,22 @@ const char *last_message(struct postbag_writer *w)
         w, "SELECT topic || ' ' || payload FROM outbox ORDER BY seq DESC");
 }
 
-enum postbag_outcome command(
-    struct postbag_writer *w, const char *name, const char *payload)
+struct postbag_command make_command(const char *name, const char *payload)
 {
-    const struct postbag_command cmd = {.struct_size = sizeof(cmd),
+    return (struct postbag_command){
+        .struct_size = sizeof(struct postbag_command),
         .id = "1",
         .id_len = 1,
         .name = name,
         .payload = payload,
         .payload_len = strlen(payload),
         .response_topic = "gw/gw1/res/test"};
+}
+
+enum postbag_outcome command(
+    struct postbag_writer *w, const char *name, const char *payload)
+{
+    const struct postbag_command cmd = make_command(name, payload);
 
     assert_int_equal(postbag_begin(w), 0);
     enum postbag_outcome outcome = commands_handle(NULL, &cmd, w);

@@ -46,7 +46,8 @@ static void invalid_stored_value_is_not_used_or_reported(void **state)
 {
     struct postbag_writer *w = *state;
 
-    query(w, "INSERT INTO setting VALUES ('interval_s', 0), ('level_max', 70)");
+    query(w, "INSERT INTO setting(name, value)"
+             " VALUES ('interval_s', 0), ('level_max', 70)");
     assert_int_equal(interval_s(w), 60);
     assert_int_equal(settings_report(w, "gw1"), 0);
     assert_string_equal(last_message(w),

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: MIT */
+#include "schema.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "db.h"
+
+/* To change the tables, append a migration.  Never edit one that has shipped.
+ *
+ * After a failed update, the previous firmware runs on the new tables.  So add only
+ * tables, plain indexes, and columns that have a default or allow NULL.  In your
+ * SQL, name the columns, and use ON CONFLICT instead of REPLACE.  REPLACE resets the
+ * other columns, and both it and DROP TABLE set off ON DELETE CASCADE. */
+static const char *const migrations[] = {
+    /* 1: The tables hold only the present state, so they do not grow. */
+    ("CREATE TABLE IF NOT EXISTS reading(sensor TEXT PRIMARY KEY, value REAL)"
+     " WITHOUT ROWID;"
+     "CREATE TABLE IF NOT EXISTS alarm(sensor TEXT PRIMARY KEY)"
+     " WITHOUT ROWID;"
+     "CREATE TABLE IF NOT EXISTS valve(id INTEGER PRIMARY KEY, is_open "
+     "INTEGER);"
+     "CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value INTEGER)"
+     " WITHOUT ROWID"),
+    /* 2: This table has the result of the last leak test. */
+    "CREATE TABLE leak_test(id INTEGER PRIMARY KEY, lost_litres REAL)",
+};
+enum { MIGRATIONS = sizeof(migrations) / sizeof(migrations[0]) };
+enum { LITRES_PER_PERCENT = 20 };
+
+/* The SQL function litres(percent). */
+static void litres(sqlite3_context *call, int count, sqlite3_value **values)
+{
+    (void)count;
+    if (sqlite3_value_type(values[0]) != SQLITE_NULL)
+        sqlite3_result_double(
+            call, sqlite3_value_double(values[0]) * LITRES_PER_PERCENT);
+}
+
+static int configure(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    (void)error;
+    (void)api;
+    /* Add your SQL functions here.  Keep them out of tables, indexes and triggers,
+     * because the previous firmware lacks them. */
+    return sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 1, (int *)NULL) ||
+           sqlite3_create_function(
+               db, "litres", 1, SQLITE_UTF8, NULL, litres, NULL, NULL);
+}
+
+int schema_configure_connections(void)
+{
+    return sqlite3_auto_extension((void (*)(void))configure);
+}
+
+/* A migration commits with its number, so a power cut leaves both or neither. */
+static int migrate_to(struct postbag_writer *w, unsigned long version)
+{
+    char set_version[48];
+
+    (void)fprintf(stderr, "migrating the tables to version %lu\n", version);
+    (void)snprintf(
+        set_version, sizeof(set_version), "PRAGMA user_version = %lu", version);
+    int failed = postbag_begin(w) ||
+                 sqlite3_exec(postbag_writer_db(w), migrations[version - 1],
+                     NULL, NULL, NULL) ||
+                 db_run(w, set_version, NULL, NULL);
+
+    return db_end(w, failed);
+}
+
+int schema_migrate(struct postbag_writer *w)
+{
+    char *text = NULL;
+    int failed =
+        postbag_begin(w) || db_run(w, "PRAGMA user_version", NULL, &text);
+    int err = db_end(w, failed);
+    unsigned long version = text ? strtoul(text, NULL, 10) : 0;
+
+    sqlite3_free(text);
+    /* A higher version is from a newer firmware.  It stays, so that the next update
+     * repeats no migration. */
+    while (!err && version < MIGRATIONS)
+        err = migrate_to(w, ++version);
+    return err;
+}

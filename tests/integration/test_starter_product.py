@@ -1,0 +1,313 @@
+# SPDX-License-Identifier: MIT
+"""Tests the starter's migrations, slow command, locks and watchdog. Some tests
+run an update, which is the starter with the edits that a user would make. A
+socket of the test is a mock of systemd."""
+import contextlib
+import json
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+import pages
+import rig
+from test_disk_full import Volume, need_mounts
+from test_pasted import LINK
+
+STARTER = Path(pages.ROOT, "boards/starter/src")
+RELEASED = Path(pages.ROOT, "tests/compat/0.7.0/starter.tar.gz")
+# Each edit is a file, a text in it, and the code to insert before that text.
+UPDATE = (
+    ("schema.c", "};\nenum { MIGRATIONS", """
+        "ALTER TABLE reading ADD COLUMN note TEXT;"
+        "ALTER TABLE alarm ADD COLUMN note TEXT;"
+        "ALTER TABLE valve ADD COLUMN note TEXT;"
+        "ALTER TABLE setting ADD COLUMN note TEXT;"
+        "CREATE TABLE badge(id INTEGER PRIMARY KEY);"
+        "CREATE TABLE access(badge REFERENCES badge ON DELETE CASCADE);"
+        "INSERT INTO badge VALUES (1), (2), (litres(1));"
+        "INSERT INTO access SELECT id FROM badge;"
+        "DELETE FROM badge WHERE id = 1"
+        """),
+    ("commands.c", "#include <string.h>", "#include <unistd.h>\n"),
+    ("commands.c", "/* Add your commands here. */", """
+        if (strcmp(cmd->name, "revoke") == 0)
+            return db_run(w, "DELETE FROM badge WHERE id = 2", NULL, NULL)
+                ? POSTBAG_RETRY : postbag_reply_text(w, cmd, "revoked");
+        if (strcmp(cmd->name, "hang") == 0 && cmd->attempt > 1)
+            return postbag_reply_text(w, cmd, "recovered");
+        while (strcmp(cmd->name, "hang") == 0 && write(2, "hangs\\n", 6))
+            pause();
+        """),
+    # A transfer on this bus lasts while the file `busy` exists.
+    ("hardware.c", "#include <time.h>", "#include <unistd.h>\n"),
+    ("hardware.c", "double level = is_filling", """
+        while (access("busy", F_OK) == 0 && write(2, "transfer\\n", 9))
+            usleep(50000);
+        """))
+
+
+class MockSystemd:
+    def __init__(self, path):
+        self.path, self.said = path, []
+        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.socket.bind(path)
+        self.thread = threading.Thread(target=self.listen)
+        self.thread.start()
+
+    def listen(self):
+        while text := self.socket.recv(100):
+            self.said.append(text.decode())
+
+    def feeds(self):
+        return self.said.count("WATCHDOG=1")
+
+    def wait_feeds(self, more):
+        count = self.feeds() + more
+        rig.wait_for(lambda: self.feeds() >= count, "the watchdog is fed")
+
+    def clean_up(self):
+        self.socket.shutdown(socket.SHUT_RD)
+        self.thread.join()
+        self.socket.close()
+
+
+class Case(rig.Case):
+    @classmethod
+    def build(cls, source, edits=()):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(source, folder, dirs_exist_ok=True)
+        for name, mark, code in edits:
+            before, after = (folder / name).read_text("utf-8").split(mark)
+            (folder / name).write_text(before + code + mark + after, "utf-8")
+        subprocess.run(["cc", f"-I{pages.ROOT}/include", *folder.glob("*.c"),
+                        "-o", folder / "firmware", *LINK], check=True)
+        return folder / "firmware"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.starter = cls.build(STARTER)
+
+    def setUp(self):
+        super().setUp()
+        self.systemd = self.keep(MockSystemd(f"{self.folder}/notify"))
+        self.ini = Path(self.folder, "gateway.ini")
+        self.runs = self.sent = 0
+
+    def configure(self, uri, *options):
+        subprocess.run(
+            [rig.COMMAND, "setup", uri, "--offline", "--remote", "--name",
+             "gw1", "--mqtt-version", "5", "--db", self.db_path,
+             "-c", self.ini], check=True, stdout=subprocess.DEVNULL)
+        self.ini.write_text(pages.edited(
+            self.ini.read_text("utf-8"), start_jitter_ms="\n".join(
+                ("1", "run_dir = none", *options))), "utf-8")
+        self.db = self.database()
+
+    def start(self, program):
+        self.runs += 1
+        return self.keep(rig.Process(
+            self.folder, f"firmware{self.runs}", [program, self.ini],
+            {"NOTIFY_SOCKET": self.systemd.path}, cwd=self.folder))
+
+    def start_offline(self, *options):
+        self.configure(rig.nowhere(), *options)
+        firmware = self.start(self.starter)
+        rig.wait_for(lambda: self.db.counts()["put"] == 3,
+                     "readings and a report")
+        return firmware
+
+
+class Product(Case):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.update = cls.build(STARTER, UPDATE)
+
+    def connect(self):
+        self.server = self.broker()
+        self.replies = self.subscriber(self.server, topic="gw/gw1/res/#")
+        self.configure(self.server.uri())
+
+    @contextlib.contextmanager
+    def running(self, program):
+        firmware = self.start(program)
+        firmware.wait_err("subscribed")
+        yield firmware
+        self.assertEqual(firmware.end(), 0)
+        self.assertNotRegex(firmware.err(), "cannot store|foreign|both")
+
+    def send(self, name, **arguments):
+        """Returns the command's response topic."""
+        self.sent += 1
+        topic = f"gw/gw1/res/{self.sent}"
+        self.publish(self.server, f"gw/gw1/cmd/{name}", json.dumps(arguments),
+                     "-D", "publish", "user-property", "id", str(self.sent),
+                     "-D", "publish", "response-topic", topic)
+        return topic
+
+    def answers(self, topic):
+        return [reply.payload or reply.property("status")
+                for reply in self.replies.messages() if reply.topic == topic]
+
+    def wait_answer(self, topic):
+        return rig.wait_for(lambda: self.answers(topic), topic)[0]
+
+    def ask(self, name, **arguments):
+        return self.wait_answer(self.send(name, **arguments))
+
+    def use_tables(self, program, limit):
+        with self.running(program):
+            self.assertEqual(self.ask("valve", open=True), "accepted")
+            self.assertIn(str(limit),
+                          self.ask("settings", values={"level_max": limit}))
+            rig.wait_for(lambda: self.db.rows("SELECT * FROM alarm"), "alarm")
+
+    def test_fallback_to_the_released_starter_and_forward_again(self):
+        shutil.unpack_archive(RELEASED, self.folder)
+        released = self.build(Path(self.folder, "boards/starter/src"))
+        self.connect()
+        self.use_tables(released, 70)
+        self.use_tables(self.starter, 71)
+        self.db.run("INSERT INTO leak_test VALUES (1, 7)")
+        self.use_tables(released, 72)
+        with self.running(self.starter):
+            self.assertIn('"lost_litres":7', self.ask("status"))
+        self.assertEqual(self.db.value("SELECT value FROM setting"), 72)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 2)
+
+    def test_fallback_keeps_the_columns_and_the_version_of_the_update(self):
+        tables = "reading", "alarm", "valve", "setting"
+        self.connect()
+        self.use_tables(self.update, 70)
+        for table in tables:
+            self.db.run(f"UPDATE {table} SET note = 'kept'")
+        self.use_tables(self.starter, 71)
+        self.use_tables(self.update, 72)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
+        for table in tables:
+            self.assertEqual(
+                self.db.rows(f"SELECT DISTINCT note FROM {table}"),
+                [("kept",)], table)
+
+    def test_failed_migration_leaves_nothing_and_is_not_ready(self):
+        self.configure(rig.nowhere())
+        self.db.run("CREATE TABLE access(obstacle)")
+        firmware = self.start(self.update)
+        self.assertEqual(firmware.popen.wait(rig.WAIT_S), 1)
+        self.assertIn("table access already exists", firmware.err())
+        self.assertEqual(self.db.value("PRAGMA user_version"), 2)
+        self.assertEqual(self.systemd.said, [])
+        self.db.run("DROP TABLE access")
+        self.start(self.update)
+        self.systemd.wait_feeds(1)
+        self.assertEqual(self.systemd.said[0], "READY=1")
+        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
+
+    def test_foreign_keys_hold_in_the_firmware_and_in_handlers(self):
+        self.connect()
+        with self.running(self.update):
+            self.assertEqual(self.ask("revoke"), "revoked")
+        self.assertEqual(self.db.rows("SELECT badge FROM access"), [(20,)])
+
+    def test_slow_command_gets_one_true_answer(self):
+        self.connect()
+        with self.running(self.starter):
+            good = self.send("leak_test", seconds=1)
+            bad = self.send("leak_test", seconds=0)
+            self.wait_answer(bad)
+            self.ask("status")
+        self.assertEqual(self.answers(good), ['{"lost_litres":0.0}'])
+        self.assertEqual(self.answers(bad), ["rejected"])
+
+    def test_slow_command_holds_up_nothing(self):
+        self.connect()
+        self.start(self.starter).wait_err("subscribed")
+        slow = self.send("leak_test", seconds=60)
+        self.assertEqual(self.ask("valve", open=True), "accepted")
+        rig.wait_for(lambda: self.db.rows("SELECT * FROM alarm"), "the alarm")
+        self.systemd.wait_feeds(1)
+        self.assertEqual(self.answers(slow), [])
+
+    def test_handler_reads_the_driver_during_a_transfer(self):
+        busy = Path(self.folder, "busy")
+        self.connect()
+        with self.running(self.update) as firmware:
+            rig.wait_for(lambda: "1000" in self.ask("status"), "a level")
+            busy.touch()
+            firmware.wait_err("transfer")
+            self.assertIn('"litres":1000', self.ask("status"))
+            busy.unlink()
+
+    def test_hung_handler_stops_the_feeding_and_a_restart_recovers(self):
+        self.connect()
+        firmware = self.start(self.update)
+        firmware.wait_err("subscribed")
+        self.systemd.wait_feeds(1)
+        topic = self.send("hang")
+        firmware.wait_err("hangs")
+        # A feed from before the hang may still be on its way.
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            firmware.popen.wait(2)
+        feeds = self.systemd.feeds()
+        # Both sensors time out, and so does the main loop after its probe.
+        firmware.wait_err("cannot store", 3, 2 * rig.WAIT_S)
+        self.assertEqual(self.systemd.feeds(), feeds)
+        firmware.signal(signal.SIGABRT)  # as systemd does
+        self.assertEqual(firmware.popen.wait(rig.WAIT_S), -signal.SIGABRT)
+        self.start(self.update)
+        self.assertEqual(self.wait_answer(topic), "recovered")
+        self.systemd.wait_feeds(1)
+
+    def test_watchdog_is_fed_in_an_outage_without_a_write(self):
+        def is_fed_without_a_write():
+            files = Path(self.db_path), Path(f"{self.db_path}-wal")
+            before = [file.stat().st_mtime_ns for file in files]
+            self.systemd.wait_feeds(3)
+            return before == [file.stat().st_mtime_ns for file in files]
+
+        self.start_offline().wait_err("next try")
+        rig.wait_for(is_fed_without_a_write, "the files stay unchanged")
+
+    def test_watchdog_is_fed_with_a_full_outbox(self):
+        firmware = self.start_offline("max_rows = 4")
+        self.db.run("INSERT INTO setting VALUES ('interval_s', 1)")
+        firmware.wait_err("cannot store")
+        self.assertRegex(firmware.err(), "cannot store.*outbox is full")
+        self.systemd.wait_feeds(2)
+
+
+class FullDisk(Case):
+    def test_watchdog_is_fed_also_after_a_restart(self):
+        volume = Volume(self.folder, "ext4-1024")
+        self.addCleanup(volume.remove)
+        self.db_path = f"{volume.at}/gw.db"
+        firmware = self.start_offline()
+        self.db.run("INSERT INTO setting VALUES ('interval_s', 1)")
+        # This reader keeps Postbag from making room in the WAL.
+        self.db.run("BEGIN")
+        self.db.counts()
+        self.check_fed_while_full(volume, firmware)
+        firmware.kill()
+        self.db.connection.close()
+        self.check_fed_while_full(volume, self.start(self.starter))
+
+    def check_fed_while_full(self, volume, firmware):
+        def fill_until(condition, what):
+            rig.wait_for(lambda: volume.fill(0) or condition(), what)
+
+        fill_until(lambda: "cannot store" in firmware.err(), "a put fails")
+        count = self.systemd.feeds() + 4
+        fill_until(lambda: self.systemd.feeds() >= count, "feeding goes on")
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf", "cc")
+    if "FullDisk" in sys.argv:
+        rig.need("mkfs.ext4")
+        need_mounts()
+    rig.main()
