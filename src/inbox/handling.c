@@ -215,7 +215,8 @@ static const char *status_of(const struct outcome *o)
 {
     if (o->status != NULL)
         return o->status;
-    return o->is == POSTBAG_REJECT ? "rejected" : "failed";
+    return o->is == POSTBAG_REJECT && !o->rejection.is_failure ? "rejected"
+                                                               : "failed";
 }
 
 /* Puts the reply to a dead command.  The put can fail, for example if the topic is
@@ -225,7 +226,7 @@ static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
     int err = postbag__reply_dead(h->writer, row->arrival, status_of(o),
-        o->is == POSTBAG_REJECT ? o->reason : "");
+        o->is == POSTBAG_REJECT ? o->rejection.reason : "");
 
     if (err == POSTBAG_OK)
         return err;
@@ -353,7 +354,7 @@ static struct outcome call_handler(struct handling *h,
     struct postbag_command command = row->command;
     const struct postbag_fault *fault;
 
-    command.reason = o.reason;
+    command.reason = (char *)&o.rejection;
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
     postbag__guard_note_write_lock(&h->writer->db);
     check_foreign_keys(h, consumer);
@@ -375,8 +376,8 @@ static struct outcome call_handler(struct handling *h,
         (void)postbag__fail(&o.why, POSTBAG_ENOTXN,
             "the transaction was rolled back while the handler ran%s%s",
             fault->code == POSTBAG_OK ? "" : ": ", fault->text);
-    } else if (o.is == POSTBAG_REJECT && o.reason[0] != '\0') {
-        postbag__printable(o.why.text, sizeof(o.why.text), o.reason);
+    } else if (o.is == POSTBAG_REJECT && o.rejection.reason[0] != '\0') {
+        postbag__printable(o.why.text, sizeof(o.why.text), o.rejection.reason);
     } else if (o.is != POSTBAG_DONE && fault->code != POSTBAG_OK) {
         o.why = *fault;
     } else if (o.is != POSTBAG_DONE) {
@@ -442,8 +443,9 @@ static void explain_slow(const struct consumer *consumer, struct outcome *o)
                            ? consumer->slow_error(consumer->ctx)
                            : NULL;
 
-    if (text == NULL && o->is == POSTBAG_REJECT && o->reason[0] != '\0')
-        text = o->reason;
+    if (text == NULL && o->is == POSTBAG_REJECT &&
+        o->rejection.reason[0] != '\0')
+        text = o->rejection.reason;
     if (text == NULL)
         text = o->is == POSTBAG_REJECT ? "the slow part rejected the command"
                                        : "the slow part asked for another try";
@@ -507,7 +509,7 @@ static int handle_slow(
 
     if (err != POSTBAG_OK)
         return postbag__fail(&h->db.fault, err, "no memory for a command");
-    copy.reason = o.reason;
+    copy.reason = (char *)&o.rejection;
     leave_gate(h);
     assert(!postbag__in_transaction(&h->db));
     /* If `slow` has an effect outside the database, the attempt was counted on disk

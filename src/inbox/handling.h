@@ -24,6 +24,7 @@
 #define POSTBAG_SRC_HANDLING_H
 
 #include "base/arena.h"
+#include "base/rejection.h"
 #include "db/db.h"
 #include "inbox/inbox_config.h"
 #include "inbox/inbox_store.h"
@@ -38,8 +39,7 @@ struct outcome {
     /* The status for the reply if the command is dead; NULL for the default. */
     const char *status;
     int is_silent; /* send no reply, even if the command is dead */
-    /* The text that was given to postbag_reject, or "". */
-    char reason[POSTBAG_REASON_MAX + 1];
+    struct rejection rejection;
 };
 
 /* A consumer's `slow` function may have an effect outside the database.  Its

@@ -7,6 +7,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/rejection.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
@@ -329,16 +330,13 @@ enum postbag_outcome postbag_reply_text(struct postbag_writer *w,
     int err = postbag_reply(w, cmd, &m, NULL);
     if (err == POSTBAG_OK)
         return POSTBAG_DONE;
-    return reply_error_is_permanent(err) ? POSTBAG_REJECT : POSTBAG_RETRY;
+    return reply_error_is_permanent(err) ? fail_for_good(cmd) : POSTBAG_RETRY;
 }
 
 enum postbag_outcome postbag_reject(
     const struct postbag_command *cmd, const char *reason)
 {
-    if (cmd != NULL && POSTBAG__HAS(struct postbag_command, cmd, reason))
-        postbag__printable(
-            cmd->reason, POSTBAG_REASON_MAX + 1, reason == NULL ? "" : reason);
-    return POSTBAG_REJECT;
+    return rejection_set(cmd, reason == NULL ? "" : reason, 0);
 }
 
 /* ---- replies without a handler ----------------------------------------- */

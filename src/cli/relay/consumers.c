@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "base/rejection.h"
 #include "common/error.h"
 #include "common/journal.h"
 #include "common/out.h"
@@ -234,8 +235,10 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     if (outcome != POSTBAG_DONE)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
     h->output_len = r.output_len;
-    if (r.end != PROGRAM_EXITED || outcome != POSTBAG_REJECT)
+    if (outcome != POSTBAG_REJECT)
         return outcome;
+    if (r.end != PROGRAM_EXITED)
+        return fail_for_good(cmd);
     /* The program has rejected the command.  The first line of its standard
      * output is the reason that the command's sender gets.  Standard error is
      * only logged. */

@@ -147,6 +147,18 @@ class Programs(ConsumerCase):
         self.assertNotIn("reason", failed.properties)
         self.assertNotRegex(rejected.properties, "private|more")
 
+    def test_only_a_programs_own_rejection_raises_no_problem(self):
+        self.start("reply_dead = 1\n",
+                   section("a", self.script("a", "exit 65")),
+                   section("b", self.script("b", "exec yes")))
+        finding = 'check="inbox"'
+        self.send("a", "1")
+        self.assertIn("status:rejected", self.wait_for_replies(1)[0].properties)
+        self.assertNotIn(finding, self.ok("metrics", self.db))
+        self.send("b", "2")
+        self.assertIn("status:failed", self.wait_for_replies(2)[1].properties)
+        self.assertIn(finding, self.ok("metrics", self.db))
+
     def test_log_shows_stderr_and_advice_when_a_program_dies_of_sigsys(self):
         self.start(section("a", self.script(
             "a", r"ulimit -c 0; printf 'one\n\nhalf' >&2; kill -SYS $$"),

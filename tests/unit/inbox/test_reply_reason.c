@@ -4,6 +4,8 @@
  * sender gets when its command is rejected.
  */
 #include "command_fixture.h"
+#include "engine/postbag.h"
+#include "query/report_store.h"
 
 #define CASE(name) \
     CASE_OF(set_up_replies, tear_down, struct engine_fixture *d, name)
@@ -116,7 +118,7 @@ CASE(test_postbag_reply_text_asks_for_a_retry_only_if_the_error_is_temporary)
     text = "too long";
     ask(d, "cmd/no-reply-wanted", NULL);
     ask(d, "cmd/too-large", "res/1");
-    expect_last_reply(d, "rejected", "none");
+    expect_last_reply(d, "failed", "none");
     text = "pong";
     ask(d, "cmd/forbidden", "elsewhere");
     ask(d, "cmd/full-outbox", "res/1");
@@ -227,6 +229,31 @@ CASE(test_postbag_inbox_put_off_sends_a_failure_reply_only_if_given_a_reason)
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox"), 2);
     assert_string_equal(inbox(d, "group_concat(error)"),
         "a,private,private,private,stuck,later");
+}
+
+static enum postbag_outcome rejects_as_named(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    if (strcmp(cmd->name, "plainly") == 0)
+        return POSTBAG_REJECT;
+    assert_int_equal(postbag_reply_text(w, cmd, "\xff"), POSTBAG_REJECT);
+    return strcmp(cmd->name, "by-a-bug") == 0 ? POSTBAG_REJECT
+                                              : postbag_reject(cmd, NULL);
+}
+
+CASE(test_only_the_handlers_own_rejections_need_no_action)
+{
+    struct postbag_database counts = {0};
+
+    open_with_consumer(d, "cmd/#", rejects_as_named);
+    ask(d, "cmd/by-a-bug", "res/1");
+    ask(d, "cmd/plainly", "res/1");
+    ask(d, "cmd/after-a-bad-reply", "res/1");
+    step_ms(d, 1000);
+    assert_ok(postbag__dead_commands_read(&d->p->engine.db, &counts));
+    assert_int_equal(counts.inbox_dead, 3);
+    assert_int_equal(counts.inbox_answered, 2);
 }
 
 int main(void)
