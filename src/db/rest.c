@@ -11,7 +11,7 @@
 enum {
     SECOND_US = 1000 * 1000,
     SLOW_US = 5 * 1000,   /* a transaction that takes longer is slow */
-    MUCH_US = 150 * 1000, /* slow transactions of this total earn a rest */
+    MUCH_US = 500 * 1000, /* slow transactions of this total earn a rest */
     FREE_US = 110 * 1000, /* the lock must be free for this long */
     /* Other loops may already hold the lock or wait for it when a rest begins.  The
      * rest is longer by the time for their transactions, up to a limit. */

@@ -63,18 +63,27 @@ static int commit_in(struct fixture *f, struct db *db, int64_t ms)
     return 1;
 }
 
-/* Lets the connections commit in turn, as fast as they may. */
+/* Lets the connections commit in turn, as fast as they may.  Each waits for the lock
+ * while the others commit. */
 static void run(struct fixture *f, int loops, int64_t commit_ms)
 {
     int64_t free_ms = 0;
     int64_t locked_out_ms = 0;
+    int is_waiting[LOOPS] = {1, 1, 1};
 
     f->rested_ms = f->worst_ms = 0;
     for (int64_t ms = 0; ms < RUN_MS;) {
         int count = 0;
 
-        for (int i = 0; i < loops; i++)
-            count += commit_in(f, &f->dbs[i], commit_ms);
+        for (int i = 0; i < loops; i++) {
+            if (is_waiting[i]) {
+                assert_ok(postbag__begin_now(&f->dbs[i]));
+                sim_pass_ms(&f->sim, commit_ms);
+                assert_ok(postbag__commit(&f->dbs[i]));
+                count++;
+            }
+            is_waiting[i] = postbag__rest(&f->dbs[i]) == POSTBAG_OK;
+        }
         int64_t step_ms = count == 0 ? 1 : count * commit_ms;
         sim_pass_ms(&f->sim, count == 0);
         f->rested_ms += count == 0;
@@ -160,6 +169,14 @@ CASE(test_connection_that_may_sleep_begins_after_the_rest)
     assert_true(commit_in(f, f->dbs, 0));
     assert_true(
         real->mono_us(real->ctx) - begun_us > HANDLER_MS * INT64_C(1000));
+}
+
+CASE(test_ten_commits_a_second_on_a_card_earn_no_rest)
+{
+    for (int i = 0; i < 100; i++) {
+        assert_true(commit_in(f, f->dbs, 35));
+        sim_pass_ms(&f->sim, 100 - 35);
+    }
 }
 
 int main(void)
