@@ -169,16 +169,21 @@ static int precopy(struct checkpointer *c)
     return copy(c, &left);
 }
 
-/* Only a transaction that begins after the checkpoint can restart the WAL. */
+/* Only a transaction that begins after the checkpoint can restart the WAL.  If a
+ * reader prevents that, the WAL grows instead, and the gap stays. */
 static int close_gap(struct checkpointer *c)
 {
+    int64_t frames = c->frames;
+
     postbag__rollback(c->db);
     int err = postbag__begin(c->db, DB_FULL);
 
     if (err == POSTBAG_OK)
         err = postbag__db_end(c->db, postbag__db_touch(c->db));
-    c->shared->has_wal_gap = err != POSTBAG_OK;
-    c->has_gap = err != POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        err = postbag__checkpointer_count(c);
+    c->has_gap = err != POSTBAG_OK || c->frames > frames;
+    c->shared->has_wal_gap = c->has_gap != 0;
     return err;
 }
 
@@ -210,6 +215,8 @@ int postbag__checkpointer_step(
         c->shared->has_wal_gap = 1;
     if (result < 0)
         return result;
+    if (c->has_gap) /* a reader is in the way, so the caller must try again */
+        return POSTBAG_EBUSY;
     c->is_requested = 0;
     return 1;
 }

@@ -77,7 +77,8 @@ void postbag__checkpointer_request(struct checkpointer *c);
 /* After a failed sync, this makes a checkpoint due, and a restart of the WAL.
  * Returns 1 if it has just done so. */
 int postbag__checkpointer_notice_gap(struct checkpointer *c);
-/* Returns 1 after a checkpoint, 0 if none was due, or an error. */
+/* Returns 1 after a checkpoint, 0 if none was due, or an error.  EBUSY also means that
+ * a reader keeps the WAL from restarting after a failed sync. */
 POSTBAG_CHECK int postbag__checkpointer_step(
     struct checkpointer *c, const struct checkpoint_plan *plan);
 /* Runs a checkpoint now.  The caller must hold this process's write gate

@@ -227,6 +227,38 @@ CASE(test_long_checkpoint_blocks_commits_if_sqlite_has_the_wal_reset_bug)
     assert_int_equal(rival_commits, 0);
 }
 
+/* A reader of the newest commit lets the checkpoint finish, and an older one does
+ * not.  Both keep the WAL from restarting. */
+static void fail_sync_beside_reader(struct bench *b, int later_commits)
+{
+    commit_and_step(b, 10);
+    relay_run_ms(&b->r, 10 * 1000);
+    sqlite3 *reader = open_reader(b);
+    commit_and_step(b, later_commits);
+    int64_t frames = wal_frames(b);
+    postbag__note_wal_gap(&b->r.e.shared);
+    relay_run_ms(&b->r, 10 * 1000);
+    assert_in_range(wal_frames(b), frames, frames + 10);
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+    relay_run_ms(&b->r, 1000);
+    assert_in_range(wal_frames(b), 1, 5);
+    assert_int_equal(b->r.errors, 0);
+}
+
+CASE(test_wal_restarts_after_a_failed_sync_once_an_old_reader_ends)
+{
+    sqlite_version = WITHOUT_RESET_BUG;
+    (void)start(b);
+    fail_sync_beside_reader(b, 1);
+}
+
+CASE(test_wal_restarts_after_a_failed_sync_once_a_current_reader_ends)
+{
+    sqlite_version = WITH_RESET_BUG;
+    (void)start(b);
+    fail_sync_beside_reader(b, 0);
+}
+
 int main(void)
 {
     hooked_db.hooks.xSync = sync_database;
