@@ -280,6 +280,8 @@ static int64_t deadline_of(const struct housekeeper *h, int job)
 
 static int must_wait(int job, const struct housekeeper_news *news)
 {
+    if (job == JOB_INBOX)
+        return news->is_damaged;
     return (job == JOB_CUT || job == JOB_PURGE || job == JOB_SHRINK) &&
            (news->is_damaged || news->needs_wal);
 }

@@ -68,6 +68,32 @@ CASE(test_idle_relay_plans_no_wake_up_for_housekeeping)
     assert_no_wake_up_planned(b);
 }
 
+static int64_t commands_after_two_hours(struct bench *b, int is_damaged)
+{
+    const struct housekeeper_news news = {
+        .has_changed = 1, .is_damaged = is_damaged};
+
+    for (int i = 0; i < 120; i++) {
+        sim_pass_ms(&b->w.sim, 60 * 1000);
+        assert_ok(postbag__housekeeper_step(
+            &b->r.e.housekeeper, b->w.sim.mono_us, &news));
+    }
+    return sql_get(
+        b->w.t.app, "SELECT count(*) FROM inbox WHERE state = 'dead'");
+}
+
+CASE(test_no_dead_command_is_discarded_while_the_database_is_damaged)
+{
+    b->r.options.inbox_dead_max_rows = 100;
+    (void)start(b);
+    sql_run(b->w.t.app,
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200)"
+        " INSERT INTO inbox(consumer, id, state, received_ms)"
+        " SELECT 'a', 'id' || i, 'dead', 1 FROM n");
+    assert_int_equal(commands_after_two_hours(b, 1), 200);
+    assert_int_equal(commands_after_two_hours(b, 0), 100);
+}
+
 int main(void)
 {
     return run_cases();
