@@ -11,7 +11,10 @@ enum {
     /* The longest pause after a refused connect.  It is long because the broker
      * logs each refusal. */
     REFUSED_PAUSE_MS = 30000,
-    CLOSE_US = 1000000,
+    /* The longest waits for the broker's last answer.  It comes after the broker's
+     * whole backlog, and the broker may share a card that stalls. */
+    CLOSE_US = DB_STALL_MS * 1000,
+    CLOSE_AT_STOP_US = 1000000,
     LEASE_CHECK_US = 2000000,
     /* A standby relay's first pause between checks of the lease; later ones
      * grow. */
@@ -46,7 +49,7 @@ struct site {
 
     /* A dummy UNSUBSCRIBE that we send before closing the connection.  The broker
      * reads packets in order.  So when it answers this one, it has also read all
-     * our earlier PUBACKs. */
+     * our earlier PUBACKs.  Its filter is NULL until it is sent. */
     struct postbag_subscription last_request;
     /* The deadline for closing the connection, or 0 if it is not being closed. */
     int64_t close_us;
@@ -166,22 +169,28 @@ static void step_link(struct site *s, int64_t now_us)
  * miss our last PUBACKs.  So we first send a dummy UNSUBSCRIBE and wait for the
  * UNSUBACK.  Once it arrives, the broker has read our PUBACKs, and we have read the
  * broker's earlier PUBACKs.  If we are still connecting, we wait for the CONNACK
- * instead. */
+ * first.  The transport's thread may have stored messages even then. */
 static int64_t step_close(struct site *s, int64_t now_us)
 {
     struct intake *in = &s->endpoint.reader.intake;
     struct link *l = &s->link;
 
     if (s->close_us == 0) {
-        s->close_us = now_us + CLOSE_US;
-        s->last_request = (struct postbag_subscription){
-            .filter = "postbag/none", .unsubscribe = 1};
         intake_drain(in);
-        if (l->state == LINK_UP && (in->has_stored || s->delivery.count > 0))
-            postbag__link_update(l, now_us, &s->last_request, 1);
+        now_us = host_us(&s->ctx->host);
+        s->close_us = now_us + CLOSE_US;
+        s->last_request.filter = NULL;
     }
+    if (s->must_stop)
+        s->close_us = lesser(s->close_us, now_us + CLOSE_AT_STOP_US);
     if (l->state != LINK_WAITING)
         step_link(s, now_us);
+    if (l->state == LINK_UP && s->last_request.filter == NULL &&
+        (in->has_stored || s->delivery.count > 0)) {
+        s->last_request = (struct postbag_subscription){
+            .filter = "postbag/none", .unsubscribe = 1};
+        postbag__link_update(l, now_us, &s->last_request, 1);
+    }
     if (now_us < s->close_us && (l->state == LINK_CONNECTING ||
                                     (l->state == LINK_UP && l->suback_us != 0)))
         return s->close_us;

@@ -13,6 +13,8 @@ add_test(NAME sim_bridge_failures COMMAND sim_bridge test_failing_*)
 postbag_label(prove sim_bridge_failures)
 set_tests_properties(sim_bridge sim_bridge_failures PROPERTIES TIMEOUT 3600)
 
-postbag_add_test(sim_bridge_way_in test_way_in.c postbag_bridge)
-target_sources(sim_bridge_way_in PRIVATE mock_broker.c ${support}/sim_port.c
-  ${support}/tempdb.c)
+foreach(way way_in way_out)
+  postbag_add_test(sim_bridge_${way} test_${way}.c postbag_bridge)
+  target_sources(sim_bridge_${way} PRIVATE mock_broker.c ${support}/sim_port.c
+    ${support}/tempdb.c)
+endforeach()
