@@ -2,6 +2,7 @@
 /* See session.h. */
 #include "inbox/session.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/abi.h"
@@ -259,6 +260,24 @@ static void check_expiry(struct session *s)
     s->meter->session_shortened.count = is_short != 0;
 }
 
+/* A session that is older than our first connection comes from `postbag setup`, which
+ * subscribes to gw/NAME/cmd/# so that early commands are kept.  The user may have
+ * narrowed that filter since.  This adds it as stale, unless a consumer has it. */
+static int add_filter_of_setup(struct session *s)
+{
+    for (size_t i = 0; i < s->filters.count; i++) {
+        const char *own = s->filters.list[i].text;
+        int len =
+            strncmp(own, "gw/", 3) == 0 ? (int)strcspn(own + 3, "/+#") : 0;
+        char text[300];
+
+        if (len > 0 && snprintf(text, sizeof(text), "gw/%.*s/cmd/#", len,
+                           own + 3) < (int)sizeof(text))
+            return postbag__filters_add(&s->filters, text, 1);
+    }
+    return POSTBAG_OK;
+}
+
 /* Collects the consumers' filters, and then those left from earlier runs.  The
  * consumers' filters must come first in the list, so that they are subscribed
  * before the old ones are unsubscribed. */
@@ -276,7 +295,7 @@ static int gather_filters(struct session *s)
         postbag__log(s->link->log, POSTBAG_LOG_WARNING, err,
             "inbound link: cannot read the filters of earlier runs: %s",
             postbag_error_text(err));
-    return POSTBAG_OK;
+    return s->stored.bytes == NULL ? add_filter_of_setup(s) : POSTBAG_OK;
 }
 
 static void begin_connection(struct session *s, int64_t now_us)

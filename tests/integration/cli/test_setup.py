@@ -12,7 +12,8 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import ERROR, LOCKED, OK, POSTBAG, USAGE, RelayCase
+from harness import (ERROR, LOCKED, OK, POSTBAG, USAGE, Relay, RelayCase,
+                     wait_for)
 
 import pages
 
@@ -67,6 +68,26 @@ class SetupCase(RelayCase):
         return subprocess.run([*command, "sh", "-ec", script, POSTBAG],
                               cwd=self.folder, text=True, check=False,
                               **(streams or {"capture_output": True}))
+
+
+class Session(SetupCase):
+    def test_relay_ends_setups_subscription_if_the_filter_was_narrowed(self):
+        broker = self.broker("allow_anonymous true", "log_type all")
+        result = self.run_cli("setup", broker.uri(), "--name", "a", "--db",
+                              self.db, "--config", self.ini)
+        self.assertEqual(result.returncode, OK, result.err)
+        self.write(self.ini, self.text().replace("cmd/#", "cmd/valve")
+                   + f"[postbag]\nrun_dir = {self.run_dir}\n", 0o600)
+        relay = Relay(self.ini, self.path("relay.log"))
+        self.addCleanup(relay.close)
+        relay.wait_err("inbound link: subscribed")
+        for name in "other", "valve":
+            subprocess.run(
+                ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(broker.port),
+                 "-q", "1", "-t", f"gw/a/cmd/{name}", "-m", '{"id":"1"}'],
+                check=True)
+        wait_for(lambda: self.sql("SELECT 1 FROM inbox"), "the command")
+        self.assertNotRegex(broker.err(), "Sending PUBLISH .*cmd/other")
 
 
 class File(SetupCase):
