@@ -69,9 +69,13 @@ void postbag__linux_block_signals(sigset_t *before)
     set_mask(all, before);
 }
 
-static void sleep_1_ms(void)
+/* Sleeps for 1 ms and returns 1, unless limit_ms have passed since begun_us. */
+static int sleep_within(int64_t begun_us, int64_t limit_ms)
 {
+    if (postbag__linux_mono_us(NULL) - begun_us >= limit_ms * 1000)
+        return 0;
     (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    return 1;
 }
 
 /* Reads a thread's file in /proc.  Bytes that cannot be read are zero. */
@@ -209,13 +213,13 @@ void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited)
      *
      * So wait until the thread `starter` sleeps, which suggests that it has reached
      * its main loop. */
-    for (int ms = 0; ms < START_WAIT_MS; ms++) {
+    int64_t begun_us = postbag__linux_mono_us(NULL);
+    do {
         enum thread_state state = add_blocked(starter, &worker.mask);
 
         if (state == ASLEEP || state == UNKNOWN)
             break;
-        sleep_1_ms();
-    }
+    } while (sleep_within(begun_us, START_WAIT_MS));
 }
 
 void postbag__linux_in_handler(void *ctx, int is_inside)
@@ -228,10 +232,9 @@ void postbag__linux_in_handler(void *ctx, int is_inside)
         return;
     }
     discard_write_signals();
-    for (int ms = 0; ms < SETTLE_WAIT_MS; ms++) {
-        if (update_mask() && !keep_pending_blocked())
-            break;
-        sleep_1_ms();
-    }
+    int64_t begun_us = postbag__linux_mono_us(NULL);
+    while ((!update_mask() || keep_pending_blocked()) &&
+           sleep_within(begun_us, SETTLE_WAIT_MS))
+        continue;
     set_mask(worker.mask, NULL);
 }

@@ -40,6 +40,9 @@ struct shared {
     /* Set if a commit has followed the last failure (outbox/write_failures.h). */
     atomic_uint has_committed;
     atomic_uint has_warned_of_foreign_keys;
+    /* Set while a command must not wait long for the write lock.  The transport would
+     * block the application's main loop meanwhile, which may hold that lock. */
+    atomic_uint accepts_briefly;
     struct meter meter;
     unsigned traits; /* enum db_trait bits that each connection needs */
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/exit_limit.h"
 #include "db/rest.h"
 #include "db/write_turn.h"
 #include "engine/postbag.h"
@@ -132,7 +133,8 @@ int store_begin(struct store *s)
     do
         err = postbag_begin(s->writer);
     while (err == POSTBAG_EBUSY && tries-- > 0 &&
-           port->mono_us(port->ctx) < until_us);
+           port->mono_us(port->ctx) < until_us &&
+           !postbag__exit_is_past(EXIT_LOCKS_MS));
     return store_explain(s, err);
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/exit_limit.h"
 #include "base/lesser.h"
 #include "db/fault.h"
 #include "db/guard.h"
@@ -166,6 +167,21 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 
 /* ---- opening ---- */
 
+/* Reads the port's monotonic clock.  A connection without a port has only SQLite's
+ * wall clock. */
+static int64_t clock_us(const struct db *db, sqlite3_vfs *vfs)
+{
+    const struct postbag_port *port =
+        db->port != NULL ? db->port : db->guard.port;
+    sqlite3_int64 ms = 0;
+
+    if (port != NULL)
+        return port->mono_us(port->ctx);
+    if (vfs->iVersion >= 2 && vfs->xCurrentTimeInt64 != NULL)
+        (void)vfs->xCurrentTimeInt64(vfs, &ms);
+    return ms * 1000;
+}
+
 /* The busy handler, which waits for a lock.  A writer that commits without pause
  * frees the lock for only a few microseconds between commits.  SQLite's own handler
  * sleeps for up to 100 ms between tries, and would rarely hit such a gap.  This
@@ -179,10 +195,16 @@ static int wait_for_lock(void *arg, int tries)
     struct db *db = arg;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     int is_short = db->busy_ms <= SHORT_WAIT_MS;
-    uint64_t waited_us = (uint64_t)tries * (is_short ? 10u : 600u);
+    int64_t now_us = clock_us(db, vfs);
     unsigned us;
 
-    if (waited_us >= (uint64_t)db->busy_ms * 1000u)
+    if (tries == 0)
+        db->busy_since_us = now_us;
+    /* The tries count too, in case the clock stands still or is set back. */
+    int64_t waited_us = greater(
+        now_us - db->busy_since_us, (int64_t)tries * (is_short ? 10 : 600));
+    if (waited_us >= (int64_t)db->busy_ms * 1000 ||
+        postbag__exit_is_past(EXIT_LOCKS_MS))
         return 0;
     if (is_short && tries % BURST_TRIES != 0)
         return 1;
@@ -458,6 +480,7 @@ static int try_open(struct db *db, const struct postbag_port *port,
     memset(db, 0, sizeof(*db));
     db->owned = 1;
     db->traits = how & DB_TRAITS;
+    db->port = port;
     db->busy_ms = busy_ms;
     sqlite3_randomness(sizeof(db->random), &db->random);
     err = postbag__db_library_check(&db->fault);

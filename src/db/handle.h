@@ -86,7 +86,9 @@ struct db {
     /* If not 0, a turn waits at least this long at the gate.  A timeout clears it, so
      * that a series of turns does not wait so long again and again. */
     uint32_t long_gate_ms;
-    uint32_t random; /* random state for the jitter of lock waits */
+    const struct postbag_port *port; /* given at the open, or NULL */
+    int64_t busy_since_us; /* when the current wait for a lock began */
+    uint32_t random;       /* random state for the jitter of lock waits */
     /* Counts the calls to postbag__commit.  The engine compares it with an earlier
      * value to see whether this connection has written. */
     uint32_t commits;

@@ -8,13 +8,14 @@
 #include "base/backoff.h"
 #include "base/error.h"
 #include "base/hex.h"
+#include "base/lesser.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
 #include "outbox/write_failures.h"
 #include "recovery/recreate.h"
 #include "schema/schema.h"
 
-enum { OPEN_BUSY_MS = DB_STALL_MS };
+enum { OPEN_BUSY_MS = DB_STALL_MS, LAST_WAIT_MIN_MS = 1000 };
 
 /* ---- opening and closing ---- */
 
@@ -500,6 +501,10 @@ static int serve_contended(struct engine *e, int64_t now_us, int changed)
     err = serve(e, now_us);
     postbag__set_lock_wait(&e->db, 0);
     e->was_locked_out = err == POSTBAG_EBUSY;
+    if (!e->was_locked_out || !e->is_draining)
+        e->stop_locked_us = 0;
+    else if (e->stop_locked_us == 0)
+        e->stop_locked_us = now_us;
     return err;
 }
 
@@ -654,14 +659,18 @@ int postbag__engine_is_drained(const struct engine *e)
 
 /* Lets the writes of a shutdown wait out a card's stall, because no later step will
  * retry them.  If the write lock is not to be had even once in that time, they wait
- * only briefly, so that the waits do not add up. */
-static void prepare_last_writes(struct engine *e)
+ * only briefly, so that the waits do not add up.  For the same reason, the time that
+ * this stop has already been locked out counts. */
+static void prepare_last_writes(struct engine *e, int64_t now_us)
 {
+    int64_t waited_ms =
+        e->stop_locked_us == 0 ? 0 : (now_us - e->stop_locked_us) / 1000;
+
     e->db.rest.must_not_sleep = 0;
     e->db.long_gate_ms = 0;
     if (e->lease.is_owner || e->lease.is_unused) {
-        int err = postbag__turn_begin_within(
-            &e->db, &e->shared, DB_NORMAL, DB_STALL_MS);
+        int err = postbag__turn_begin_within(&e->db, &e->shared, DB_NORMAL,
+            (uint32_t)greater(DB_STALL_MS - waited_ms, LAST_WAIT_MIN_MS));
 
         if (err == POSTBAG_OK)
             postbag__turn_release(&e->db, &e->shared);
@@ -689,7 +698,7 @@ void postbag__engine_shut(struct engine *e)
     int was_owner = e->lease.is_owner;
     int err;
 
-    prepare_last_writes(e);
+    prepare_last_writes(e, now_us);
     stop_links(e, now_us, 1);
     postbag__delivery_log_flush(&e->sender.log, now_us, 1);
     postbag__repair_count_restore(&e->repair, now_us);

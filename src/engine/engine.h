@@ -60,6 +60,8 @@ struct engine {
     /* The value of db.commits at the last step.  A different value shows that the
      * engine's own connection has committed since. */
     uint32_t commits;
+    /* Since when the steps of a stop have not got the write lock, or 0. */
+    int64_t stop_locked_us;
     int was_locked_out; /* the last step could not get the write lock */
     int has_thread;     /* no thread of the application runs the steps */
     int is_draining;    /* set by postbag_stop: send nothing new */

@@ -11,6 +11,7 @@
 #include "base/abi.h"
 #include "base/config.h"
 #include "base/error.h"
+#include "base/exit_limit.h"
 #include "base/mem.h"
 #include "postbag/postbag.h"
 #include "postbag/stats.h"
@@ -64,6 +65,9 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
     if (postbag__loss_mark_read(&p->engine.db, p->config.dest, &p->losses) !=
         POSTBAG_OK)
         p->losses = (struct loss_mark){0};
+    p->is_accept_ms_set = config->struct_size > offsetof(struct postbag_config,
+                                                    inbox_accept_ms) &&
+                          config->inbox_accept_ms != 0;
     atomic_init(&p->stop, 0);
     atomic_init(&p->due_s, UINT32_MAX);
     p->consumers.versions = p->engine.settings.order;
@@ -144,7 +148,8 @@ static int has_stopped(struct postbag *p)
         return 0;
     p->engine.is_draining = 1;
     p->is_drained = postbag__engine_is_drained(&p->engine);
-    return p->is_drained || now_us(p) >= p->stop_us;
+    return p->is_drained || now_us(p) >= p->stop_us ||
+           postbag__exit_is_past(EXIT_PUBACKS_MS);
 }
 
 /*
@@ -204,6 +209,7 @@ static void set_running(struct postbag *p, int is_running)
     struct postbag_transport *both[] = {
         p->engine.out.link.transport, p->engine.in.link.transport};
 
+    p->engine.shared.accepts_briefly = 0;
     if (p->is_running == is_running)
         return;
     p->is_running = p->engine.has_thread = is_running;
@@ -284,6 +290,7 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
     err = prepare(p);
     if (err != POSTBAG_OK)
         return err;
+    p->engine.shared.accepts_briefly = !p->is_accept_ms_set;
     /* The engine has no thread that waits for events, so collect the pending wake
      * reasons here, without blocking. */
     reasons |= port->wait(port->ctx, p->engine.shared.wake, 0);

@@ -23,6 +23,7 @@ struct postbag {
     struct burst burst;
     int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
+    int is_accept_ms_set; /* the application has set inbox_accept_ms */
     /* Set if nothing was in flight or unsaved when the engine last stopped. */
     int is_drained;
     /* While the engine thread waits, this is the time at which its next step is

@@ -100,7 +100,7 @@ struct receiver {
     struct log_limit log_limit;
 };
 
-enum { LOG_INTERVAL_US = 60 * 1000 * 1000 };
+enum { LOG_INTERVAL_US = 60 * 1000 * 1000, BRIEF_WAIT_MS = 100 };
 
 /* ---- open and close ---------------------------------------------------- */
 
@@ -521,6 +521,9 @@ int postbag__receiver_store(
         warn_of_health(r, f->topic);
         return POSTBAG_OK;
     }
+    if (wait_ms > BRIEF_WAIT_MS && r->config.shared != NULL &&
+        r->config.shared->accepts_briefly)
+        wait_ms = BRIEF_WAIT_MS;
     err = store(r, f, first, wait_ms, &tally);
     if (err != POSTBAG_OK)
         return err;

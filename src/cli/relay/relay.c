@@ -16,10 +16,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/exit_limit.h"
 #include "base/lesser.h"
 #include "common/journal.h"
 #include "common/progress.h"
 #include "common/stderr_queue.h"
+#include "common/when.h"
 #include "config/config_check.h"
 #include "config/config_read.h"
 #include "config/databases.h"
@@ -27,8 +29,10 @@
 #include "ini/options.h"
 #include "ini/production.h"
 #include "ini/sections.h"
+#include "postbag/linux.h"
 #include "postbag/stats.h"
 #include "relay/notify.h"
+#include "relay/program.h"
 #include "relay/served.h"
 
 enum { ONCE_POLL_MS = 200, LOCKED_RETRY_MS = 200 };
@@ -108,6 +112,18 @@ static void explain_bus_error(int number, siginfo_t *info, void *context)
     (void)raise(number);
 }
 
+/* Returns the time since any thread first saw SIGTERM or SIGINT, or 0.  The main
+ * thread may itself be waiting for a lock when the signal comes. */
+static uint32_t stop_age_ms(void)
+{
+    static atomic_uint first_ms; /* odd once it is set */
+
+    if (first_ms == 0 && program_is_stop_pending())
+        first_ms = (uint32_t)(when_boot_ms() - 1) | 1;
+    uint32_t since_ms = first_ms;
+    return since_ms == 0 ? 0 : (uint32_t)when_boot_ms() - since_ms;
+}
+
 /* Call this before any thread starts, so that all threads block the signals. */
 static int catch_signals(struct relay *r)
 {
@@ -115,6 +131,7 @@ static int catch_signals(struct relay *r)
         .sa_sigaction = explain_bus_error, .sa_flags = SA_SIGINFO};
     sigset_t set;
 
+    postbag__exit_watch(stop_age_ms);
     (void)sigaction(SIGBUS, &on_bus_error, NULL);
     (void)sigemptyset(&set);
     (void)sigaddset(&set, SIGTERM);
@@ -162,6 +179,7 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
          * pending.  But the read above has consumed the signal.  So raise SIGTERM
          * again, and leave it pending. */
         (void)kill(getpid(), SIGTERM);
+        (void)stop_age_ms(); /* starts that clock */
         return 1;
     }
     /* If both SIGUSR1 (network up) and SIGUSR2 (network down) came, assume "up".
@@ -201,11 +219,28 @@ static int has_database(const struct databases *all, const char *name)
     return 0;
 }
 
-static void release(struct served *d)
+static void release(void *served)
 {
+    struct served *d = served;
+
     served_stop(d);
     config_wipe(&d->config);
     d->args = NULL;
+}
+
+/* Stops the databases side by side, so that one does not use up the others' time. */
+static void release_all(struct relay *r)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_thread *threads[DATABASES_MOST] = {0};
+
+    for (int i = r->count - 1; i >= 0; i--)
+        if (i == 0 || port->thread_start(port->ctx, &threads[i], "postbag-stop",
+                          0, release, r->served[i]) != POSTBAG_OK)
+            release(r->served[i]);
+    for (int i = 0; i < r->count; i++)
+        if (threads[i] != NULL)
+            port->thread_join(port->ctx, threads[i]);
 }
 
 /* Return the slot of the database `name`.  If the database has no slot yet, assign
@@ -428,8 +463,7 @@ static int relay(struct relay *r)
         notify_or_warn("STOPPING=1");
     }
     journal_flush();
-    for (int i = 0; i < r->count; i++)
-        release(r->served[i]);
+    release_all(r);
     if (has_started && r->args->once)
         progress_total(count_all(r).delivered, "delivered");
     return code;

@@ -17,16 +17,24 @@ static struct {
     unsigned lets_go_after;
     unsigned sleeps;
     int64_t slept_us;
+    int extra_us; /* each sleep lasts this much longer than it should */
 } sleeper;
 
 static int count_sleep(sqlite3_vfs *vfs, int us)
 {
     (void)vfs;
     assert_in_range(us, 200, 1000);
-    sleeper.slept_us += us;
+    sleeper.slept_us += us + sleeper.extra_us;
     if (++sleeper.sleeps == sleeper.lets_go_after)
         sql_run(sleeper.holder, "COMMIT");
     return us;
+}
+
+static int read_clock(sqlite3_vfs *vfs, sqlite3_int64 *ms_out)
+{
+    (void)vfs;
+    *ms_out = sleeper.slept_us / 1000;
+    return SQLITE_OK;
 }
 
 static int set_up(void **state)
@@ -37,6 +45,7 @@ static int set_up(void **state)
     sleeper.vfs = *sqlite3_vfs_find(NULL);
     sleeper.vfs.zName = "sleeper";
     sleeper.vfs.xSleep = count_sleep;
+    sleeper.vfs.xCurrentTimeInt64 = read_clock;
     tempdb_make(&t);
     *state = &t;
     return sqlite3_vfs_register(&sleeper.vfs, 1);
@@ -86,6 +95,13 @@ CASE(test_busy_wait_ends_when_the_lock_is_free)
 {
     assert_ok(begin_beside(*state, 1000, 5));
     assert_int_equal(sleeper.sleeps, 5);
+}
+
+CASE(test_busy_wait_without_a_port_ends_in_time_although_sleeps_are_long)
+{
+    sleeper.extra_us = 10 * 1000;
+    assert_int_equal(begin_beside(*state, 1000, 0), POSTBAG_EBUSY);
+    assert_in_range(sleeper.slept_us, 1000 * 1000, 1020 * 1000);
 }
 
 int main(void)
