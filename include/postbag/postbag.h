@@ -649,7 +649,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_reply(struct postbag_writer *w,
  * @endcode
  * @return POSTBAG_DONE if the reply is queued, or the command has no response
  *         topic.  POSTBAG_REJECT if the reply is invalid or too large, or option
- *         reply_topics does not allow it.  Otherwise POSTBAG_RETRY.
+ *         reply_topics does not allow it; the command then counts as failed.
+ *         Otherwise POSTBAG_RETRY.
  */
 POSTBAG_API POSTBAG_CHECK enum postbag_outcome postbag_reply_text(
     struct postbag_writer *w, const struct postbag_command *cmd,
@@ -738,6 +739,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_find(
  * @param next_us_out  deadline for the next call, on the clock postbag_port::mono_us
  * @return POSTBAG_OK, or an error that was logged; the engine continues
  * @note Always the same thread.  Waits up to about 50 ms for its turn to write.
+ *       An arriving command that waits for the write lock can block it for 100 ms,
+ *       or for inbox_accept_ms if you have set that.
  *       Blocks for a few hundred ms while the transport closes a broken
  *       connection.
  */
