@@ -59,6 +59,7 @@ class Message:
     handed_back: int = 0
     requeued: bool = False
     discarded: bool = False
+    discarded_by: float = 0  # when the last `dead discard` for it had ended
     # Whether the database was restored or cloned from a backup in which this
     # message was unsettled or unconfirmed.
     rewound: bool = False

@@ -51,6 +51,8 @@ SMALL_BYTES = 8192
 SEARCH_CONNECTIONS = 7
 # After this many large suspects in a row, the relay blocks their topic.
 TOPIC_SUSPECTS = 12
+# How often one relay process may repeat a message to test its topic.
+TOPIC_TESTS = 12
 # How long a loaded machine may take to connect, send and hang up.
 CONNECTION_S = .8
 # The longest that a suspect waits for the PUBACK of another message.
@@ -304,7 +306,12 @@ class View:
         not record its PUBACK."""
         if message in self.detached_behind_a_gap:
             return True
-        return (message.rewound or message.discarded or any(
+        # A discard cannot stop a send that is under way.
+        if message.discarded and all(
+                send.at < message.discarded_by + CONNECTION_S
+                for send in self.trail.sent(message)):
+            return True
+        return (message.rewound or any(
             send.doubted and send.fate != "refused"
             # The back end cannot confirm a message that was sent without an
             # envelope. If the options require a receipt for it, it stays
@@ -562,15 +569,38 @@ def stale_value(view):
                 newest = max(newest, m.seq)
 
 
+def known_fates(view, message, at):
+    """Returns the fates of the sends before `at`, except for the PUBACKs that
+    the relay may have missed."""
+    return [send.fate for send in view.trail.sent(message) if send.at < at
+            and (send.fate == "refused" or send.acked and not send.doubted)]
+
+
+def waits_after_refusal(view, message, at):
+    is_dropped = message in view.missing and view.records[message] and all(
+        loss.at + SUSPECT_WAIT_S < at for loss in view.records[message])
+    return (known_fates(view, message, at)[-1:] == ["refused"]
+            and not is_dropped)
+
+
 def may_test_topic(view, message, send):
-    """After a refusal, the relay may test the topic by repeating an earlier
-    message of the same key, unless that message has expired."""
+    """While a refused message waits, the relay may test its topic by repeating
+    the key's last delivered message, unless that has expired."""
     if message.ttl_ms and send.at > message.put_at + message.ttl_ms / 1000:
         return False
-    return any(refusal.fate == "refused" and refusal.at < send.at
-               for later in view.followers(message)
-               if later.topic == message.topic
-               for refusal in view.trail.sent(later))
+    others = [m for m in view.known
+              if message.key and m.key == message.key and m is not message]
+    is_last = all(fate == "refused" for m in others if m.seq > message.seq
+                  for fate in known_fates(view, m, send.at))
+    return is_last and any(waits_after_refusal(view, m, send.at)
+                           for m in others if m.topic == message.topic)
+
+
+def topic_tests(view, message, repeats):
+    """Counts the `repeats` that the relay may have sent to test a topic."""
+    by_process = collections.Counter(send.starts for send in repeats
+                                     if may_test_topic(view, message, send))
+    return sum(min(count, TOPIC_TESTS) for count in by_process.values())
 
 
 @rule(3, "repeated without a cause, although it needs no receipt")
@@ -584,8 +614,7 @@ def repeated(view):
         firsts = max(1, view.trail.commands.count(message.payload))
         if (len(taken) > firsts + message.replays
                 + sum(send.doubted for send in taken)
-                + sum(may_test_topic(view, message, send)
-                      for send in taken[1:])
+                + topic_tests(view, message, taken[1:])
                 and not message.rewound and not view.may_need_receipt(message)
                 # If the send lacks this message's id, it may belong to another
                 # row with the same payload. So count it as a repeat only if

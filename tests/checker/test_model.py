@@ -332,6 +332,59 @@ class Controls(unittest.TestCase):
         good.ttl_ms, refused.key = 0, "other"
         self.expect("repeated")
 
+    def refuse_after(self, count):
+        """Delivers `count` messages of a key, and refuses the next."""
+        *good, refused = (self.put("act/relay", b"%d" % number, key="k")
+                          for number in range(count + 1))
+        for message in good:
+            self.send(message)
+        self.send(refused, "refused")
+        return *good, refused
+
+    def test_only_the_last_delivered_message_may_test_a_topic(self):
+        older, last, refused = self.refuse_after(2)
+        self.send(last)
+        self.state.held = {refused.seq: Held("retry", "refused")}
+        self.expect()
+        self.send(older)
+        self.expect("repeated")
+
+    def test_topic_is_not_tested_once_the_refused_message_is_accepted(self):
+        good, refused = self.refuse_after(1)
+        accepted = self.send(refused)
+        self.send(good)
+        self.expect("repeated")
+        accepted.doubted = True
+        self.expect()
+
+    def test_topic_is_not_tested_once_the_refused_message_is_dropped(self):
+        good, refused = self.refuse_after(1)
+        refused.discarded = True
+        self.record(2, 2, 1, "discarded")
+        self.send(good)
+        self.expect()
+        self.now += 80
+        self.send(good)
+        self.expect("repeated")
+
+    def test_each_process_may_test_a_topic_twelve_times(self):
+        good, refused = self.refuse_after(1)
+        repeats = [self.send(good) for _ in range(13)]
+        self.send(refused)
+        self.expect("repeated")
+        repeats[-1].starts += 1
+        self.expect()
+
+    def test_discarded_message_may_arrive_only_if_it_was_under_way(self):
+        message = self.put(discarded=True, discarded_by=20)
+        self.send(message, "refused")
+        self.record(1, 1, 1, "discarded")
+        send = self.send(message)
+        send.at = 20.1
+        self.expect()
+        send.at = 100
+        self.expect("falsely_dropped", "overcounted")
+
     def test_reply_may_be_repeated_only_if_its_command_was_repeated(self):
         reply = self.put("act/reply", b"c1")
         self.send(reply)

@@ -352,6 +352,7 @@ class World:
             message.discarded = True
             relay.device.cli("dead discard", "--dest", relay.dest, "--yes",
                              "--seq", message.seq)
+            message.discarded_by = time.time()
 
     def replay(self, relay, seed):
         rng, known = random.Random(seed), relay.device.messages
