@@ -110,7 +110,8 @@ class Long(Guide):
                       " -c user.email=test@example.com commit -m sources"):
             subprocess.run(["git", *words.split()], cwd=clone, check=True,
                            stdout=subprocess.DEVNULL)
-        self.follow("c", {"/path/to/postbag": clone})
+        release, = re.findall(r"GIT_TAG (\w+)", pages.read("docs/guides/c.md"))
+        self.follow("c", {"/path/to/postbag": clone, release: "main"})
 
     def test_commands_of_the_server_guide_work(self):
         """Installing Node-RED takes minutes, so its section is followed only
