@@ -36,7 +36,7 @@ class Outage:
                           self.network, options) for n in range(args.relays)]
         self.busy = self.gateways[:args.busy]
         self.readings = len(self.busy) * args.backlog
-        self.probes = 0
+        self.probes, self.behind = 0, []
 
     def go_online(self):
         """Each gateway delivers one message, and gets its receipt."""
@@ -80,6 +80,7 @@ class Outage:
                 dice.choice(self.gateways).put("alarm", [time.time()], 2)
                 self.server.send(dice.choice(self.gateways), time.time())
                 self.probes += 1
+            self.behind.append(self.server.is_behind())
             return self.arrived("data") >= self.readings
         self.wait(step, "all readings", PROBE_S)
         self.wait(lambda: min(self.arrived("alarm"), self.arrived("res"))
@@ -119,6 +120,8 @@ class Outage:
                 sum(each < min(times) + FIRST_S for each in times),
             "seconds to catch up": max(times),
             "the same / the least possible": max(times) / least_s,
+            "share of the time reported as behind":
+                sum(self.behind) / len(self.behind),
             **self.delays("alarm", "alarms"), **self.delays("res", "replies")}
 
     def delays(self, kind, name):

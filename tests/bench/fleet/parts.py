@@ -179,6 +179,11 @@ class Server:
     def count(self, source, *values):
         return self.column(f"SELECT count(*) FROM {source}", *values)[0]
 
+    def is_behind(self):
+        """Release 0.7.0 does not record this."""
+        return bool(self.count("pg_class WHERE relname = 'postbag_behind'")
+                    and self.count("postbag_behind"))
+
     def send(self, gateway, value):
         """Each command has its own key, so that none waits for another."""
         self.db.execute(
