@@ -2,6 +2,7 @@
 /* Tests that the relay repeats a delivered message only as a last resort, and never
  * after a newer one of its key. */
 #include "acl_broker.h"
+#include "postbag/admin.h"
 
 #define READING "'gw/t', 'k', 0"
 
@@ -122,6 +123,55 @@ CASE(test_bad_message_that_blocks_nothing_is_dead_in_the_end)
     put(b, 2, READING);
     run_seconds(b, 3600);
     assert_int_equal(total(b, "dead_rows"), 1);
+}
+
+/* Puts three readings, and lets the broker hang up on the first. */
+static void put_a_bad_one(struct bench *b)
+{
+    broker.poison = newest(b) + 1;
+    put(b, 3, READING);
+    run_seconds(b, 3600);
+}
+
+CASE(test_only_the_last_delivered_message_is_repeated)
+{
+    deliver_in_order(b, 5);
+    put_a_bad_one(b);
+    assert_in_range(broker.repeats, 1, 12);
+    assert_int_equal(broker.stale, 0);
+    assert_int_equal(broker.accepted, 7);
+}
+
+CASE(test_discarded_message_is_never_sent_to_test_its_topic)
+{
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = b->w.t.path,
+        .port = b->r.options.port,
+        .writable = 1};
+    struct postbag_admin *a;
+
+    broker.denied = "gw/t";
+    relay_open(&b->r);
+    put(b, 1, READING);
+    run_seconds(b, 10);
+    assert_ok(postbag_admin_open(&a, &config, NULL));
+    assert_ok(postbag_admin_discard(a, NULL, 1, NULL));
+    postbag_admin_close(a);
+    broker.denied = NULL;
+    put_a_bad_one(b);
+    assert_false(broker.has[1]);
+}
+
+CASE(test_repeat_does_not_replace_a_newer_retained_value)
+{
+    relay_open(&b->r);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, key, retain, payload)"
+        " VALUES ('gw/t', 'k', 1, 'old'), ('gw/t', 'j', 1, 'new')");
+    run_seconds(b, 10);
+    put_a_bad_one(b);
+    assert_true(broker.repeats > 0);
+    assert_int_equal(broker.retained, 2);
 }
 
 int main(void)
