@@ -488,6 +488,19 @@ class Tests070(Tests):
         self.roll_back()
         self.finish_gw2(requests=2)
 
+    def test_ids_of_a_forgotten_gateway_survive_a_rollback(self):
+        before = self.rows(MESSAGES)
+        self.assertEqual(self.start_worker("--max-silence", "1s").end(), 0)
+        self.output("forget gw1")
+        self.roll_back()
+        self.start_worker()
+        self.repeat(*next(row for row in before if row[0] == "gw/gw1/t"))
+        self.publish(self.mosquitto, "gw/gw1/t", "last")
+        rig.wait_for(lambda: self.rows(MESSAGES)[-1][-1] == b"last",
+                     "the repeat is processed", interval=.05)
+        self.assertEqual(self.rows(MESSAGES)[:-1], before)
+        self.assertIn("gw1", self.output("status"))
+
     def finish_gw2(self, requests):
         self.start_worker()
         self.new_path()

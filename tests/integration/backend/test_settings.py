@@ -124,7 +124,7 @@ class Short(Case):
         self.assertLessEqual(max(map(len, text.splitlines())), 80, text)
         for part in "0123456789abcdef" * 2, "18204", "pressure", "10min":
             self.assertIn(part, text)
-        self.assertRegex(self.call("status"), r"\npump-0412 .* 10min\n")
+        self.assertRegex(self.call("status"), r"\npump-0412 .* 10min +\S+Z\n")
 
     def test_each_public_class_and_function_has_a_docstring(self):
         def missing(scope):
