@@ -56,9 +56,7 @@ static int hand_out(struct db *db, const struct range *r, int64_t most,
     int err = SQL_SELECT(db, &s,
         "SELECT seq FROM outbox o WHERE seq > ?2 AND seq <= ?3"
         " AND (dest IS NULL OR dest = ?1)"
-        " AND NOT EXISTS (SELECT 1 FROM outbox_lost l WHERE l.dest = ?1"
-        "  AND " POSTBAG__LOST_NAMES_ROW ")"
-        " ORDER BY seq LIMIT ?4",
+        " AND NOT " POSTBAG__ROW_IS_LOST " ORDER BY seq LIMIT ?4",
         SQL_TEXT(r->dest), SQL_INT(r->archived), SQL_INT(r->settled),
         SQL_INT(most));
 

@@ -3,6 +3,7 @@
 #include "admin/repair_store.h"
 
 #include "base/error.h"
+#include "outbox/discarded_store.h"
 #include "outbox/held_state.h"
 #include "outbox/held_store.h"
 #include "outbox/row.h"
@@ -125,8 +126,7 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
     "  AND k.lane = o.priority)" \
     " AND NOT EXISTS (SELECT 1 FROM outbox_held h WHERE h.dest = ?1" \
     "  AND h.seq = o.seq)" \
-    " AND NOT EXISTS (SELECT 1 FROM outbox_lost l WHERE l.dest = ?1" \
-    "  AND " POSTBAG__LOST_NAMES_ROW ")"
+    " AND NOT " POSTBAG__ROW_IS_LOST " AND NOT " WAS_DISCARDED("o.seq")
 
 /* The parameters of IS_WANTED. */
 #define WANTED(w) \
@@ -174,9 +174,11 @@ int postbag__replay(struct db *db, const struct postbag_replay *which,
     int64_t wall_ms, int64_t *room, int64_t *count_out, int64_t *next_out)
 {
     struct postbag_replay part = *which;
-    int err = find_end(db, which, room, &part.to_seq, next_out);
+    int err = postbag__discarded_create(db);
 
     *count_out = 0;
+    if (err == POSTBAG_OK)
+        err = find_end(db, which, room, &part.to_seq, next_out);
     if (err != POSTBAG_OK || part.to_seq == 0)
         return err;
     err = SQL_RUN(db,

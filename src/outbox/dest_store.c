@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "outbox/discard_store.h"
+#include "outbox/discarded_store.h"
 #include "outbox/profile_store.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
@@ -102,6 +103,9 @@ static int delete_rows(struct db *db, const char *name)
             db, "DELETE FROM outbox_seen WHERE dest = ?1", SQL_TEXT(name));
     if (err == POSTBAG_OK)
         err = postbag__discard_forget(&(struct dest){db, name});
+    if (err == POSTBAG_OK && postbag__has_discarded(db))
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_discarded WHERE dest = ?1", SQL_TEXT(name));
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
             "DELETE FROM outbox_meta"

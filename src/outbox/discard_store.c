@@ -3,13 +3,13 @@
  * every statement, ?1 is the destination. */
 #include "outbox/discard_store.h"
 
+#include "outbox/discarded_store.h"
 #include "outbox/held_state.h"
 #include "schema/ddl.h"
 #include "schema/fragments.h"
-#include "schema/meta_keys.h"
 
-#define STREAM "(SELECT value FROM outbox_meta WHERE key = '" META_STREAM "')"
-#define REQUESTS " FROM outbox_discard r WHERE r.dest = ?1 AND stream = " STREAM
+#define REQUESTS \
+    " FROM outbox_discard r WHERE r.dest = ?1 AND stream = " CURRENT_STREAM
 /* SQL condition: a discard request covers the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
@@ -55,7 +55,7 @@ int postbag__discard_request(
         return err;
     return SQL_RUN(d->db,
         "REPLACE INTO outbox_discard(dest, topic, upto, stream)"
-        " SELECT ?1, topic, ?3, " STREAM " FROM (" REFUSED_TOPICS ")",
+        " SELECT ?1, topic, ?3, " CURRENT_STREAM " FROM (" REFUSED_TOPICS ")",
         SQL_TEXT(d->name), SQL_TEXT(plan->parent), SQL_INT(plan->upto));
 }
 

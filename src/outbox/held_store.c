@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "outbox/discarded_store.h"
 #include "outbox/oversize.h"
 #include "outbox/receipt_store.h"
 
@@ -167,8 +168,9 @@ int postbag__held_reschedule(const struct dest *d, int64_t seq,
 /* The columns of a row that was just removed or dead-lettered. */
 #define RETURNING_ROW \
     " RETURNING key, priority," \
-    " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay"
-enum { KEY, LANE, BYTES, IS_REPLAY };
+    " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay, " \
+    "revived"
+enum { KEY, LANE, BYTES, IS_REPLAY, IS_REVIVED };
 
 /* Call this after `row` was removed or made dead, so that the next row with the
  * same key can be sent.  If the key's oldest remaining held row is in the state
@@ -237,6 +239,10 @@ static int record_drop(const struct dest *d, int64_t seq, struct stmt *row,
         .is_replay = postbag__col_i64(row, IS_REPLAY) != 0};
     int err = postbag__lost_note(d, &lost, reason, wall_ms);
 
+    /* Discarding the copy that an operator's replay has made spares the original. */
+    if (err == POSTBAG_OK && strcmp(reason, "discarded") == 0 &&
+        (!lost.is_replay || postbag__col_i64(row, IS_REVIVED) != 0))
+        err = postbag__discarded_note(d, seq, seq);
     /* With receipts, a trigger treats every deleted held row as delivered, and
      * copies it to outbox_owed to await a receipt.  This row was dropped, so
      * delete that copy. */

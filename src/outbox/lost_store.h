@@ -24,6 +24,7 @@
  *
  * Listings show every row in a cover's range as dropped.  Resending, receipts and
  * the archive export ignore covers, and treat those rows as not dropped.
+ * discarded_store.h keeps the discarded ones from being sent.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H

@@ -13,6 +13,7 @@
 #include "outbox/purge_store.h"
 
 #include "base/lesser.h"
+#include "outbox/discarded_store.h"
 #include "outbox/gauge.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
@@ -276,6 +277,22 @@ static int find_limits(
     return err;
 }
 
+/* Lowers the limits, so that no lane loses rows while another keeps older ones. */
+static int limit_to_oldest(struct db *db, struct purge *p, int64_t *limits)
+{
+    for (int lane = 0; lane < LANES; lane++) {
+        int64_t last = 0;
+        int64_t found = 0;
+        int err = find_next(db, p, lane, limits[lane], &last, &found);
+
+        if (err != POSTBAG_OK)
+            return err;
+        for (int i = 0; i < LANES && found >= p->max_rows; i++)
+            limits[i] = lesser(limits[i], last);
+    }
+    return POSTBAG_OK;
+}
+
 int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
 {
     int64_t limits[LANES] = {0};
@@ -285,8 +302,12 @@ int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
     p->deleted = 0;
     p->more = 0;
     err = find_limits(db, p, now, limits);
+    if (err == POSTBAG_OK && p->is_early)
+        err = limit_to_oldest(db, p, limits);
     for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--)
         err = purge_lane(db, p, lane, limits[lane]);
+    if (err == POSTBAG_OK && p->deleted > 0)
+        err = postbag__discarded_trim(db);
     return err == POSTBAG_OK ? delete_sums(db, p) : err;
 }
 

@@ -26,6 +26,9 @@ struct purge {
     /* The newest settled rows are kept too.  For example, if keep_rows is 100 and
      * a lane is settled up to seq 500, its rows above seq 400 stay.  0 keeps none. */
     int64_t keep_rows;
+    /* Set if the rows would normally be kept.  The oldest then go first, whatever
+     * their lane. */
+    int is_early;
     uint32_t max_rows; /* maximum number of rows that one call examines */
     /* The purge cannot delete rows that are newer than the last running total in
      * outbox_sum.  Set this flag to write a new total first, so that those rows

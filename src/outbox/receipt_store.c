@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "outbox/coalesce_store.h"
+#include "outbox/discarded_store.h"
 #include "outbox/held_state.h"
 #include "outbox/receipt_options.h"
 #include "schema/fragments.h"
@@ -38,9 +39,8 @@ enum { BATCH_ROWS = 128 };
 #define IS_DELIVERED \
     "ifnull(o.dest = ?1, 1) AND NOT EXISTS (" \
     "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq UNION ALL" \
-    " SELECT 1 FROM outbox_owed WHERE dest = ?1 AND seq = o.seq UNION ALL" \
-    " SELECT 1 FROM outbox_lost l WHERE dest = ?1" \
-    " AND " POSTBAG__LOST_NAMES_ROW ")"
+    " SELECT 1 FROM outbox_owed WHERE dest = ?1 AND seq = o.seq)" \
+    " AND NOT " POSTBAG__ROW_IS_LOST
 
 /* The query for urgent rows contains the literal condition "priority > 0".
  * Without it, SQLite would not use the index of urgent rows. */
@@ -92,6 +92,8 @@ static int list(const struct dest *d, struct lane_range range,
 {
     struct stmt s;
     int err = select_range(d, &s, range);
+    int may_be_discarded =
+        range.lane != RECEIPT_OWED && postbag__has_discarded(d->db);
 
     for (; err == 1; err = postbag__row(&s)) {
         struct row row = {.seq = postbag__col_i64(&s, 0),
@@ -103,7 +105,11 @@ static int list(const struct dest *d, struct lane_range range,
 
         row.payload_len = (size_t)postbag__col_i64(&s, 6) - row.topic_len;
         postbag__row_read_age(&s, 7, &row);
-        err = is_needed(rules, &row) ? each(ctx, &row) : 0;
+        err = may_be_discarded ? postbag__discarded_contains(d, row.seq) : 0;
+        if (err == 1)
+            continue;
+        if (err == 0 && is_needed(rules, &row))
+            err = each(ctx, &row);
         if (err != 0)
             break;
     }

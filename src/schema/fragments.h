@@ -103,12 +103,17 @@ enum { POSTBAG__LOST_MOST = 1000 };
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
 /*
- * True if the outbox_lost entry `l` proves that the row `o` was dropped.  The
- * entry's range must include `o`.  Its count l.n must also show that every row in
- * the range was dropped.
+ * True if an entry of outbox_lost proves that the row `o` was dropped for the
+ * destination ?1.  The entry's range must include `o`.  Its count l.n must also show
+ * that every row in the range was dropped.
+ *
+ * No other entry lies within such a range.  So the search can end at the first entry
+ * that begins after `o`, and does not read the whole table for each row.
  */
-#define POSTBAG__LOST_NAMES_ROW \
-    "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
+#define POSTBAG__ROW_IS_LOST \
+    "((SELECT l.lo <= o.seq FROM outbox_lost l WHERE l.dest = ?1" \
+    " AND l.hi >= o.seq AND l.exact AND (l.lo > o.seq" \
+    " OR l.reason <> 'limit' AND l.n > l.hi - l.lo) ORDER BY l.hi) IS 1)"
 /* True if the outbox_lost entry `l` lists the row `o` as dropped.  The view
  * outbox_status uses this test.  Unlike in the two macros above, an entry with the
  * reason "limit" can match, but only if `o` is a bulk row.

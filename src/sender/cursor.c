@@ -12,6 +12,7 @@
 #include "db/db.h"
 #include "outbox/anchor.h"
 #include "outbox/dest.h"
+#include "outbox/discarded_store.h"
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
 #include "outbox/limit_store.h"
@@ -188,6 +189,9 @@ static int write_lost(struct sender_context *ctx, const struct lane_gain *gain)
     if (gain->lost.n != 0)
         err = postbag__lost_note(
             &ctx->dest, &gain->lost, reasons[gain->lost_as], wall_ms);
+    if (err == POSTBAG_OK && gain->lost.n != 0 &&
+        gain->lost_as == OUTCOME_DISCARDED)
+        err = postbag__discarded_note(&ctx->dest, gain->lost.lo, gain->lost.hi);
     for (int k = 0; k < POSTBAG__LANE_RANGES && err == POSTBAG_OK; k++)
         if (gain->replaced[k].n != 0)
             err = postbag__lost_note(

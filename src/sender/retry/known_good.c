@@ -31,8 +31,8 @@ enum {
     /* If this many messages in a row are bad, the source is probably broken.  Each
      * costs several connections, so the rest then wait for an operator. */
     MAX_SENDS = 12,
-    /* A held row is tried this often before the repeat.  It gets the most tries if
-     * nothing waits for it, or if the link keeps losing good messages. */
+    /* A suspect is tried this often before the repeat, and a parked row once.  Either
+     * gets the most tries if nothing waits for it, or if the link keeps losing good messages. */
     FEWEST_TRIES = 2,
     MOST_TRIES = 12,
     DOUBT_PER_TRY = 8,
@@ -68,8 +68,8 @@ static int find(
         "  WHERE seq BETWEEN max(top - 4 * ?5, ?2 - ?5) AND top"
         "  AND key = ?3 AND priority = lane AND ifnull(dest, ?1) = ?1"
         "  AND NOT EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1"
-        "   AND seq = o.seq AND NOT replay UNION ALL SELECT 1 FROM outbox_lost l"
-        "   WHERE o.seq > ?2 AND l.dest = ?1 AND " POSTBAG__LOST_NAMES_ROW ")"
+        "   AND seq = o.seq AND NOT replay)"
+        "  AND NOT (seq > ?2 AND " POSTBAG__ROW_IS_LOST ")"
         "  ORDER BY seq DESC))"
         " FROM (SELECT lane, min(acked, ifnull((SELECT seq" HELD_BEHIND
         "  AND lane = ?4 AND error ISNULL AND NOT replay ORDER BY seq), acked))"
@@ -163,7 +163,7 @@ static int blocks_others(struct retry *r, const struct row *row)
 
 /* Counts a turn of the held row.  Returns 1 if the row has had all its tries, 0 if
  * not, or an error. */
-static int count_try(struct retry *r, const struct row *row)
+static int count_try(struct retry *r, const struct row *row, int is_suspect)
 {
     struct known_good *g = &r->known_good;
     struct tries *tries = &g->tries[(uint64_t)row->seq % TRIED_ROWS];
@@ -175,9 +175,15 @@ static int count_try(struct retry *r, const struct row *row)
     /* Two waiting rows share an entry, or each would reset the other's count. */
     if (!owner.is_live)
         *tries = (struct tries){.seq = row->seq};
-    if (++tries->count <= FEWEST_TRIES + g->link_doubt / DOUBT_PER_TRY)
-        return 0;
-    return tries->count > MOST_TRIES ? 1 : blocks_others(r, row);
+    if (++tries->count > MOST_TRIES)
+        return 1;
+    int64_t left = (is_suspect ? FEWEST_TRIES : !g->is_due) +
+                   g->link_doubt / DOUBT_PER_TRY - tries->count;
+    found = left > 0 ? 0 : blocks_others(r, row);
+    if (found != 1 || left < 0)
+        return found;
+    g->last_try_seq = row->seq;
+    return 0;
 }
 
 /* The relay forgets when it first saw a row once that row is delivered.  So a row
@@ -199,7 +205,8 @@ int postbag__known_good_send(struct retry *r, const struct turn *t,
     const struct turn own = {.lane = g->row.priority, .now_us = t->now_us};
 
     if (found == 1) {
-        found = count_try(r, row);
+        found = count_try(r, row, held->is_suspect != 0);
+        g->is_due = 0;
         g->trial_seq = found == 0 && !held->is_parked ? row->seq : 0;
     }
     /* Damage must not keep `row` itself from being sent. */
@@ -218,6 +225,7 @@ void postbag__known_good_note_answer(
 {
     struct known_good *g = &r->known_good;
 
+    g->is_due &= !(is_accepted && slot->topic == g->topic);
     if (is_accepted)
         g->link_doubt = slot->seq == g->lost_seq
                             ? lesser(g->link_doubt + DOUBT_PER_LOSS, MOST_DOUBT)
@@ -251,7 +259,9 @@ int postbag__known_good_link_ended(struct retry *r, enum suspicion_end end)
     }
     if (g->for_seq != 0 && may_be_refusal)
         postbag__probe_note_known_good(r, g->topic, 0);
-    g->for_seq = g->trial_seq = 0;
+    g->is_due = may_be_refusal && g->last_try_seq != 0 &&
+                g->lost_seq == g->last_try_seq && !was_trial;
+    g->for_seq = g->trial_seq = g->last_try_seq = 0;
     return was_trial ? (int)g->tries[(uint64_t)g->lost_seq % TRIED_ROWS].count
                      : 0;
 }

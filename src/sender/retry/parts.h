@@ -196,10 +196,14 @@ struct known_good {
     struct tries {
         int64_t seq, count;
     } tries[TRIED_ROWS];
-    int64_t
-        trial_seq; /* a suspect that is tried on this connection, before a repeat */
-    int64_t
-        lost_seq; /* the last row that was alone in flight at a disconnect */
+    /* Rows that are tried on this connection, before a repeat: a suspect, and a row
+     * that has no further try. */
+    int64_t trial_seq, last_try_seq;
+    /* Set if a parked row's last try has ended the previous connection.  The repeat
+     * then does not wait for another backoff. */
+    int is_due;
+    /* The last row that was alone in flight at a disconnect. */
+    int64_t lost_seq;
     /* This rises when such a row turns out to be good, so that the link was at
      * fault.  It falls by 1 with every other accepted message. */
     int64_t link_doubt;

@@ -355,6 +355,8 @@ void postbag__probe_link_up(struct retry *r)
                 round->number = (uint32_t)greater(round->number, HANG_UP_ROUND);
             round->probes = 2 * ROUND_PROBES;
             schedule(r, round);
+            if (r->known_good.is_due && i == r->poison.oldest.lane)
+                round->due_ms = 0;
         }
     }
     p->renewals = r->ctx->link->renewals;

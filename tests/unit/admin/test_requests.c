@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the server's requests beside a relay, with a mock back end. */
 #include "mock_consumer.h"
+#include "outbox/receipt_store.h"
 #include "postbag/admin.h"
 #include "postbag/inbox.h"
 
@@ -262,6 +263,83 @@ CASE(test_discard_frees_a_key_and_a_resend_leaves_the_message_out)
     resend_since(b, 0);
     assert_int_equal(count_of("got WHERE topic <> 'bad'"), 2);
     assert_int_equal(count_of("wire WHERE topic = 'bad'"), 0);
+}
+
+/* Puts `count` pairs of a reading and a message with this topic and TTL. */
+static void put_pairs(
+    struct bench *b, int count, const char *topic, const char *ttl_ms)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, ttl_ms) WITH RECURSIVE n(i) AS"
+        " (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < 2 * %d)"
+        " SELECT iif(i %% 2, '%s', 't' || i), 'x', iif(i %% 2, %s, NULL) FROM "
+        "n",
+        count, topic, ttl_ms);
+}
+
+CASE(
+    test_more_discards_than_outbox_lost_can_name_are_neither_resent_nor_replayed)
+{
+    enum { PAIRS = 1100, HELD = 40 };
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = b->w.t.path,
+        .port = b->r.options.port,
+        .writable = 1};
+    const struct postbag_replay first = {
+        .struct_size = sizeof(first), .to_seq = 200};
+    struct postbag_admin *a;
+    int64_t count = 0;
+
+    start(b)->out->refuse_topic = "bad";
+    b->r.out->refuse_reason = NOT_AUTHORIZED;
+    put_pairs(b, HELD, "bad", "NULL");
+    serve_s(&b->r, 20);
+    put_pairs(b, PAIRS - HELD, "bad", "NULL");
+    assert_ok(postbag_admin_open(&a, &config, NULL));
+    assert_ok(postbag_admin_discard_topic(a, NULL, "bad", &count));
+    assert_int_equal(count, PAIRS);
+    serve_s(&b->r, 120);
+    b->r.out->refuse_topic = NULL;
+    resend_since(b, 0);
+    assert_int_equal(count_of("wire WHERE topic = 'bad'"), 0);
+    assert_int_equal(count_of("got"), PAIRS);
+    assert_ok(postbag_admin_replay(a, &first, &count, NULL));
+    assert_int_equal(count, 100);
+    postbag_admin_close(a);
+}
+
+static int count_step(void *steps)
+{
+    ++*(int64_t *)steps;
+    return 0;
+}
+
+/* Returns the work of SQLite for counting the messages of a resend. */
+static int64_t cost_of_resend(struct bench *b, int expected)
+{
+    const struct dest d = {.db = &b->r.e.db, .name = "main"};
+    struct postbag_status status = {0};
+    int64_t steps = 0;
+
+    ask(b, "resend", "{}");
+    sqlite3_progress_handler(d.db->handle, 100, count_step, &steps);
+    assert_ok(postbag__receipt_status(&d, &(struct moment){0}, &status));
+    sqlite3_progress_handler(d.db->handle, 0, NULL, NULL);
+    assert_int_equal(status.unconfirmed, expected);
+    return steps;
+}
+
+CASE(test_earlier_drops_do_not_multiply_the_cost_of_a_resend)
+{
+    start(b);
+    send_all(b, "old", 400);
+    int64_t without_drops = cost_of_resend(b, 400);
+    sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = 1");
+    put_pairs(b, 100, "brief", "1000");
+    serve_s(&b->r, 20);
+    sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = 0");
+    serve_s(&b->r, 60);
+    assert_in_range(cost_of_resend(b, 500), 1, 3 * without_drops);
 }
 
 CASE(test_inspect_lists_fewer_entries_to_fit_max_payload)
