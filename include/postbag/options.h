@@ -102,11 +102,11 @@
         "checkpoint the WAL when it reaches this size") \
     X(U32, keep_s, 0, 0, 31536000, "s", \
         "keep delivered messages, with published_at, for this long; not " \
-        "affected by clock jumps; yields to a full disk") \
+        "affected by clock jumps; yields if room is short") \
     X(U32, keep_rows, 0, 0, 4000000000, "rows", \
         "keep at least the delivered messages within this many seqs of each " \
-        "lane's last one, in addition to those kept by keep_s; yields to a " \
-        "full disk") \
+        "lane's last one, in addition to those kept by keep_s; yields if " \
+        "room is short") \
     X(U32, poll_ms, 5000, 1000, 60000, "ms", \
         "fallback interval to check for other processes' commits; inotify " \
         "normally reports them at once") \

@@ -222,7 +222,10 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(transactions_damaged, STATE, CRITICAL, \
         "Firmware whose transactions fail because the database is damaged") \
     X(transactions_locked, STATE, CRITICAL, \
-        "Firmware that has not got the write lock for minutes")
+        "Firmware that has not got the write lock for minutes") \
+    X(purged_early, COUNTER, OK, \
+        "Delivered messages deleted before keep_s or keep_rows, to leave " \
+        "room")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/lesser.h"
 #include "db/write_turn.h"
+#include "maintenance/kept_limit.h"
 
 enum {
     /* A pause between steps, so that other writers get the lock. */
@@ -89,10 +90,11 @@ static void plan_next(struct purger *p, int64_t now_us)
     }
     p->rows = p->bytes = 0;
     p->most_rows = PURGE_ROWS;
-    /* Rows can also become deletable without a new delivery, when keep_s passes
-       or a receipt arrives.  So look again after a while. */
-    p->due_us = p->keep_s != 0 || done->awaits_receipts ? now_us + AGEING_US
-                                                        : INT64_MAX;
+    /* Rows can also become deletable without a new delivery, when keep_s passes,
+       the disk fills or a receipt arrives.  So look again after a while. */
+    p->due_us = p->keep_s || p->keep_rows || done->awaits_receipts
+                    ? now_us + AGEING_US
+                    : INT64_MAX;
 }
 
 /* ---- one step ---- */
@@ -116,9 +118,37 @@ static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
         p->db, p->shared, postbag__purge(p->db, next, &now));
 }
 
-/* Runs one step of the purge.  The options keep_s and keep_rows protect some
- * settled rows.  The step ignores these options if the disk is nearly full and only
- * protected rows are left to delete. */
+/* Deletes rows despite keep_s and keep_rows, if they leave too little room. */
+static int purge_early(struct purger *p, int64_t now_us, struct purge *next)
+{
+    struct meter_problem *early = &p->shared->meter.purged_early;
+    int is_full = p->space->must_yield;
+    int64_t rows = next->max_rows;
+    int err = is_full ? POSTBAG_OK : postbag__kept_excess(p->space, &rows);
+
+    if (err != POSTBAG_OK || rows == 0)
+        return err;
+    next->max_rows = (uint32_t)lesser(rows, next->max_rows);
+    next->keep_ms = next->keep_rows = 0;
+    next->is_early = 1;
+    err = commit_step(p, now_us, next);
+    if (err != POSTBAG_OK || next->deleted == 0)
+        return err;
+    /* Short of a full disk, this can go on for ever, so it is logged only once. */
+    if (is_full ? postbag__log_allow(&p->log_limit, now_us, LOG_US)
+                : early->count == 0)
+        postbag__log(p->log, POSTBAG_LOG_WARNING,
+            is_full ? POSTBAG_ENOSPC : POSTBAG_OK,
+            "%s: delivered messages are purged before keep_s"
+            " or keep_rows allows it",
+            is_full ? "the disk is full" : "room is short");
+    for (int64_t i = 0; i < next->deleted; i++)
+        (void)postbag__meter_count(early, now_us);
+    return POSTBAG_OK;
+}
+
+/* Runs one step of the purge.  Rows that keep_s or keep_rows protects go only if no
+ * others are left to delete. */
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;
@@ -128,17 +158,10 @@ static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
     next.takes_newest = p->space->level != SPACE_AMPLE;
     next.keep_ms = (int64_t)p->keep_s * 1000;
     next.keep_rows = p->keep_rows;
+    next.is_early = 0;
     err = commit_step(p, now_us, &next);
-    if (err == POSTBAG_OK && next.deleted == 0 && p->space->must_yield &&
-        (p->keep_s || p->keep_rows)) {
-        next.keep_ms = next.keep_rows = 0;
-        err = commit_step(p, now_us, &next);
-        if (err == POSTBAG_OK && next.deleted > 0 &&
-            postbag__log_allow(&p->log_limit, now_us, LOG_US))
-            postbag__log(p->log, POSTBAG_LOG_WARNING, POSTBAG_ENOSPC,
-                "the disk is full: delivered messages are purged before keep_s"
-                " or keep_rows allows it");
-    }
+    if (err == POSTBAG_OK && next.deleted == 0 && (p->keep_s || p->keep_rows))
+        err = purge_early(p, now_us, &next);
     if (err == POSTBAG_OK)
         p->purge = next;
     if (err == POSTBAG_ENOSPC)

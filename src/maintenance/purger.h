@@ -5,7 +5,8 @@
  *   those.
  * - With little space, a step runs sooner: when the settled rows take more than
  *   1/8 of the room that is left for bulk messages.
- * - On a full disk, a step also deletes rows that keep_s or keep_rows would keep.
+ * - A step also deletes rows that keep_s or keep_rows would keep, if the disk is full
+ *   or they exceed their limit (kept_limit.h).
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGER_H
 #define POSTBAG_SRC_MAINTENANCE_PURGER_H

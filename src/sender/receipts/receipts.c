@@ -364,6 +364,7 @@ static void apply_answer(struct receipts *r, int64_t now_us)
             is_catching_up |= row->state != RECEIPT_SENT;
             row->state = RECEIPT_DONE;
             confirmed[row->lane] += row->weight;
+            r->unsaved_extra += row->weight - 1;
         } else if (row->seq > r->question.upto) {
             /* The relay may have repeated the question in a shorter form that omits
              * this row.  The answer may be to that shorter question, so it does not
@@ -665,8 +666,8 @@ static void note_saved(struct receipts *r, int64_t last_copied)
 }
 
 /* Returns when to save the confirmations.  Each save writes an extra page.  So
- * the save is put off until receipt_window rows are confirmed, or until the
- * consumer's answers pause. */
+ * the save is put off until the confirmed rows would fill receipt_window, or until
+ * the consumer's answers pause.  Until then, the rows cannot be purged. */
 static int64_t plan_save(const struct receipts *r, int64_t now_us)
 {
     int64_t rows = r->list.done;
@@ -680,7 +681,7 @@ static int64_t plan_save(const struct receipts *r, int64_t now_us)
         if (new_confirmed(r, i) - r->lanes[i].confirmed > rows)
             rows = new_confirmed(r, i) - r->lanes[i].confirmed;
     }
-    if (rows >= r->ctx->config->receipt_window)
+    if (rows > 0 && rows + r->unsaved_extra >= r->ctx->config->receipt_window)
         return now_us;
     if (rows == 0)
         return r->save_us > now_us ? r->save_us : INT64_MAX;
@@ -707,6 +708,7 @@ int postbag__receipts_save(struct receipts *r, int64_t now_us, int force)
     if (err != POSTBAG_OK)
         return err;
     note_saved(r, last_copied);
+    r->unsaved_extra = 0;
     r->save_us = plan_save(r, now_us);
     return POSTBAG_OK;
 }

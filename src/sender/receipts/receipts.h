@@ -102,6 +102,9 @@ struct receipts {
     int64_t first_ask_us;
     /* When the next save is due; INT64_MAX if there is nothing to save. */
     int64_t save_us;
+    /* The places in the receipt window, beyond one each, of the rows that were
+     * confirmed since the last save. */
+    int64_t unsaved_extra;
     struct unconfirmed_list list;
     struct question question;
     struct streams streams;

@@ -222,6 +222,56 @@ CASE(test_rows_are_purged_on_a_full_disk_despite_the_option_keep_rows)
     assert_kept_rows_yield_only_to_a_full_disk(b);
 }
 
+/* ---- the room that kept rows leave ---- */
+
+enum { DISK_BYTES = 60 * MIB, ROW_BYTES = 40 * KIB };
+
+/* Keeps 20 MiB of rows, of which every tenth is urgent. */
+static void keep_a_third_of_the_disk(struct bench *b)
+{
+    b->w.sim.room.size_bytes = DISK_BYTES;
+    b->w.sim.room.free_bytes = 40 * MIB;
+    (void)start_delivering(b);
+    for (int i = 0; i < 51; i++) {
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload, priority)"
+            " VALUES ('t', zeroblob(%d), 2)",
+            ROW_BYTES);
+        put_rows(b, 9, ROW_BYTES);
+    }
+    assert_int_equal(log_rows(b), 510);
+}
+
+CASE(test_oldest_kept_rows_yield_until_a_third_of_the_disk_is_room)
+{
+    b->r.options.keep_rows = 10000;
+    keep_a_third_of_the_disk(b);
+    set_free_bytes(b, 21 * MIB);
+    assert_int_equal(log_rows(b), 510);
+    set_free_bytes(b, 18 * MIB);
+    assert_in_range(log_rows(b) * ROW_BYTES, 16 * MIB, 18 * MIB);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 511 - log_rows(b));
+}
+
+CASE(test_kept_rows_yield_until_a_full_backlog_fits)
+{
+    b->r.options.keep_s = 86400;
+    b->r.options.max_bytes = 16 * MIB;
+    keep_a_third_of_the_disk(b);
+    /* In the file, a backlog can take more than twice its size. */
+    set_free_bytes(b, 28 * MIB);
+    assert_in_range(log_rows(b) * ROW_BYTES, 8 * MIB, 16 * MIB);
+}
+
+CASE(test_kept_rows_may_have_a_tenth_of_a_disk_that_is_not_full)
+{
+    b->r.options.keep_s = 86400;
+    keep_a_third_of_the_disk(b);
+    set_free_bytes(b, 3 * MIB);
+    assert_in_range(log_rows(b) * ROW_BYTES, DISK_BYTES / 10, DISK_BYTES / 9);
+}
+
 int main(void)
 {
     return run_cases();
