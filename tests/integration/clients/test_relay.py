@@ -101,7 +101,8 @@ class WithRelay:
             self.publish(self.server, "cmd/valve", payload,
                          "-D", "publish", "user-property", "id", payload,
                          "-D", "publish", "response-topic", "res/valve")
-            rig.wait_for(lambda: len(self.replies.messages()) == count, payload)
+            rig.wait_for(lambda: len(self.replies.messages()) == count,
+                         payload)
             self.assertEqual(
                 'check="inbox"' in self.postbag("metrics", self.db_path),
                 payload == "bad reply")
