@@ -111,9 +111,11 @@ if(TARGET postbag_example_gateway AND TARGET postbag_cli AND POSTBAG_WITH_TLS
   set(script ${CMAKE_CURRENT_SOURCE_DIR}/test_starter_product.py)
   postbag_add_process_test(integration_starter_product ${script} Product)
   postbag_add_process_test(integration_starter_full_disk ${script} FullDisk)
-  postbag_label(prove integration_starter_full_disk)
+  postbag_add_process_test(integration_starter_fallback ${script} Fallback)
+  postbag_label(prove integration_starter_fallback integration_starter_full_disk)
   set_property(TEST integration_pasted integration_starter_product
-    integration_starter_full_disk APPEND PROPERTY ENVIRONMENT
+    integration_starter_fallback integration_starter_full_disk
+    APPEND PROPERTY ENVIRONMENT
     "POSTBAG_LIBRARIES=$<TARGET_FILE:postbag_paho>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag>")
 endif()
 if(TARGET postbag_starter AND TARGET postbag_cli AND POSTBAG_INSTALL

@@ -122,7 +122,7 @@ class Case(rig.Case):
         return firmware
 
 
-class Product(Case):
+class WithUpdate(Case):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -160,6 +160,8 @@ class Product(Case):
     def ask(self, name, **arguments):
         return self.wait_answer(self.send(name, **arguments))
 
+
+class Fallback(WithUpdate):
     def use_tables(self, program, limit):
         with self.running(program):
             self.assertEqual(self.ask("valve", open=True), "accepted")
@@ -194,6 +196,8 @@ class Product(Case):
                 self.db.rows(f"SELECT DISTINCT note FROM {table}"),
                 [("kept",)], table)
 
+
+class Product(WithUpdate):
     def test_failed_migration_leaves_nothing_and_is_not_ready(self):
         self.configure(rig.nowhere())
         self.db.run("CREATE TABLE access(obstacle)")
