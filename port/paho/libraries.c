@@ -14,12 +14,14 @@
 #include <link.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/uio.h>
 
 #include "paho_transport.h"
 
-/* dlopen is a weak symbol, so that a program links without -ldl even with a glibc
+/* These are weak symbols, so that a program links without -ldl even with a glibc
  * older than 2.34. */
 #pragma weak dlopen
+#pragma weak dlsym
 
 struct search {
     uintptr_t address;
@@ -126,6 +128,17 @@ int postbag__paho_check_receiving(
         "cannot subscribe: Paho %s acknowledges a message before it is stored, "
         "which loses commands; install Paho 1.3.12 or later",
         version);
+}
+
+writev_function *postbag__paho_find_writev(void)
+{
+    writev_function *found = writev;
+    if (dlopen == NULL || dlsym == NULL ||
+        strcmp(async_library(), name_of((uintptr_t)&once)) == 0)
+        return found;
+    void *symbol = dlsym(dlopen(NULL, RTLD_LAZY), "writev");
+    memcpy(&found, &symbol, sizeof(found));
+    return found;
 }
 
 /* Keeps this library loaded after dlclose, by opening it again with RTLD_NODELETE.

@@ -197,6 +197,8 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
         .server = t->server,
     };
     keep_assigned_id(t, p);
+    postbag__paho_keepalive_granted(
+        t, get_number(p, MQTTPROPERTY_CODE_SERVER_KEEP_ALIVE, t->keepalive_s));
     t->max_packet = link.max_packet;
     t->session_expiry_s = get_number(p,
         MQTTPROPERTY_CODE_SESSION_EXPIRY_INTERVAL, t->request.session_expiry_s);
@@ -258,13 +260,9 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* The broker may have refused us because our keep alive is too long.  An MQTT
-     * 3.1.1 CONNACK has no code for that reason, so any refusal could mean it.  If
-     * we have lengthened the keep alive for a slow link, go back to the original
-     * value permanently. */
+    /* mosquitto rejects the client ID if the keep alive exceeds its limit. */
     if (!is_v5)
-        (void)postbag__paho_adopt_keepalive(
-            t, t->servers.list[t->server].keepalive_s);
+        postbag__paho_keepalive_refused(t, code == CLIENT_ID_REJECTED);
     (void)snprintf(text, sizeof(text),
         "the broker refused the connection: 0x%02x (%s), at %s%s",
         (unsigned)code, postbag_reason_text(code, 1), where,

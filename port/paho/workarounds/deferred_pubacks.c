@@ -175,8 +175,8 @@ static ssize_t on_writev(int fd, const struct iovec *parts, int count)
 int postbag__paho_defer_pubacks(struct postbag_transport *base, unsigned is_on)
 {
     struct paho *t = postbag__paho_of(base);
-    t->defers_pubacks = is_on && !t->servers.is_tls && !t->servers.has_tunnel &&
-                        postbag__paho_write_guard_is_installed();
+    t->defers_pubacks =
+        is_on && !t->servers.is_tls && !t->servers.has_tunnel && t->has_writev;
     return (int)t->defers_pubacks;
 }
 

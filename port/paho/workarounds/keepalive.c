@@ -19,6 +19,7 @@ enum {
     /* The keep alive doubles at most four times, from 60 s to 960 s.  Every broker
      * profile allows 960 s. */
     SHIFT_MAX = 4,
+    REFUSALS_MAX = 3,
     SLOW_TRIP_MS = 3000,
     /* How many queued or resent bytes we assume to be ahead of a message on the
      * link. */
@@ -45,6 +46,8 @@ void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {
     struct server *s = &t->servers.list[t->server];
+    if (s->keepalive_shift >= s->refused_shift)
+        s->keepalive_refusals = 0;
     if (!has_backlog && !t->needs_keepalive)
         s->keepalive_shift = 0;
     if (postbag__paho_keepalive_can_grow(t) &&
@@ -73,4 +76,29 @@ unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds)
     s->keepalive_shift = 0;
     s->is_keepalive_fixed = 1;
     return 1;
+}
+
+/* From 1.3.14 on, Paho also obeys a longer Server Keep Alive, and sends no pings if
+ * that is 0.  path.c must not take the longer silence for a stall. */
+void postbag__paho_keepalive_granted(struct paho *t, uint32_t seconds)
+{
+    if (seconds == 0)
+        seconds = UINT16_MAX;
+    if (seconds > t->keepalive_s &&
+        strverscmp(postbag_paho_version(NULL), "1.3.14") >= 0)
+        t->keepalive_s = seconds;
+}
+
+/* MQTT 3.1.1 has no code for a keep alive that is too long, so any refusal could
+ * mean that.  The next attempt therefore has the original value.  But an outage or an
+ * expired password must not pin it, so it may grow again unless the refusal recurs. */
+void postbag__paho_keepalive_refused(struct paho *t, unsigned is_likely)
+{
+    struct server *s = &t->servers.list[t->server];
+    if (s->keepalive_shift == 0)
+        return;
+    s->refused_shift = s->keepalive_shift;
+    s->keepalive_shift = 0;
+    s->is_keepalive_fixed =
+        is_likely || ++s->keepalive_refusals >= REFUSALS_MAX;
 }

@@ -373,6 +373,7 @@ static SSL *begin_foreign_handshake(SSL_CTX *ctx, const char *name)
 {
     SSL *ssl = SSL_new(ctx);
     assert_non_null(ssl);
+    assert_true(SSL_get_info_callback(ssl) == NULL);
     assert_int_equal(SSL_set_tlsext_host_name(ssl, (void *)(uintptr_t)name), 1);
     SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
     assert_int_equal(SSL_connect(ssl), -1);
