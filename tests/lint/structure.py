@@ -74,7 +74,8 @@ FORBIDDEN = [
      "the configuration reader neither prints nor changes the environment"),
     (r"", r"#include .\.\./", "include by the path from the include root"),
     (r"port/paho/",
-     r"\bpacket_type\b|\bMQTTClient_\w+|\bMQTTAsync_(reconnect|subscribeMany"
+     r"\bpacket_type\b|\bMQTTClient_(?!persistence\b)\w+"
+     r"|\bMQTTAsync_(reconnect|subscribeMany"
      r"|isConnected|isComplete|waitForCompletion|getPendingTokens)\b",
      "this part of Paho is unsafe to use"),
 ]

@@ -104,8 +104,8 @@ ROUNDS = (
              is_searched=False),
      Section("fuzz", "fuzzers", "libFuzzer on each target", share=NONE),
      Section("paho", "paho_builds",
-             "the transport contract on the builds in POSTBAG_PAHO_BUILDS",
-             share=NONE)),
+             "a high-performance Paho, and the builds in POSTBAG_PAHO_BUILDS",
+             share="paho_builds_high_performance")),
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 

@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: MIT
-# That build of Paho aborts when a connection is reset (postbag/paho.h).
+# That build of Paho can abort after a failed write (docs/porting.md).
 # CMake takes the last value given.
 EXTRA_OECMAKE:append = " -DPAHO_HIGH_PERFORMANCE=OFF"
