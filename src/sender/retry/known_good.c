@@ -32,7 +32,8 @@ enum {
      * costs several connections, so the rest then wait for an operator. */
     MAX_SENDS = 12,
     /* A suspect is tried this often before the repeat, and a parked row once.  Either
-     * gets the most tries if nothing waits for it, or if the link keeps losing good messages. */
+     * gets the most tries if nothing waits for it, or if the link keeps losing good
+     * messages. */
     FEWEST_TRIES = 2,
     MOST_TRIES = 12,
     DOUBT_PER_TRY = 8,
@@ -204,6 +205,8 @@ int postbag__known_good_send(struct retry *r, const struct turn *t,
     int found = is_needed(r, t->lane, row, held) ? choose(r, row) : 0;
     const struct turn own = {.lane = g->row.priority, .now_us = t->now_us};
 
+    if (found == 1 && may_have_expired(r, &g->row, t->now_us))
+        return ATTEMPT_PROCEED;
     if (found == 1) {
         found = count_try(r, row, held->is_suspect != 0);
         g->is_due = 0;
@@ -212,7 +215,7 @@ int postbag__known_good_send(struct retry *r, const struct turn *t,
     /* Damage must not keep `row` itself from being sent. */
     if (found < 0 && found != POSTBAG_ECORRUPT)
         return found;
-    if (found != 1 || may_have_expired(r, &g->row, t->now_us) ||
+    if (found != 1 ||
         postbag__transmit_row(r->transmit, &own, &g->row, 0, 0) != POSTBAG_OK)
         return ATTEMPT_PROCEED;
     g->for_seq = row->seq;
