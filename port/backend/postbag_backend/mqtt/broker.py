@@ -210,6 +210,9 @@ class Connection:
         with self._lock:
             is_readable = hasattr(link, "pending") and link.pending()
         if not is_readable:
+            # A broker without TCP_NODELAY holds back the rest of its window
+            # until our ACK, which Linux would delay for 40 ms.
+            self._set_tcp_option("TCP_QUICKACK", True)
             began = time.monotonic()
             is_readable = select.select([link], writers, [], timeout_s)[0]
             self.waited_s += min(time.monotonic() - began, timeout_s)
