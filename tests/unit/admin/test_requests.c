@@ -139,6 +139,19 @@ CASE(test_resend_takes_back_receipts_that_the_relay_has_not_saved)
     assert_int_equal(distinct_topics(), 5);
 }
 
+CASE(test_resend_includes_every_priority)
+{
+    start(b);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, priority)"
+        " VALUES ('a', '', 0), ('b', '', 1), ('c', '', 2), ('d', '', 3)");
+    serve_s(&b->r, 120);
+    ask(b, "inspect", "{}");
+    assert_string_equal(member("counts.unconfirmed"), "0");
+    resend_since(b, 0);
+    assert_int_equal(distinct_topics(), 4);
+}
+
 CASE(test_resend_outlasts_a_kill_and_keep_s)
 {
     start(b);

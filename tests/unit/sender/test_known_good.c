@@ -157,7 +157,11 @@ CASE(test_discarded_message_is_never_sent_to_test_its_topic)
     assert_ok(postbag_admin_open(&a, &config, NULL));
     assert_ok(postbag_admin_discard(a, NULL, 1, NULL));
     postbag_admin_close(a);
+    /* A restart makes the relay forget that the topic was forbidden. */
+    relay_close(&b->r);
+    reinit(b);
     broker.denied = NULL;
+    relay_open(&b->r);
     put_a_bad_one(b);
     assert_false(broker.has[1]);
 }
