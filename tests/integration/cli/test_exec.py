@@ -153,7 +153,8 @@ class Programs(ConsumerCase):
                    section("b", self.script("b", "exec yes")))
         finding = 'check="inbox"'
         self.send("a", "1")
-        self.assertIn("status:rejected", self.wait_for_replies(1)[0].properties)
+        self.assertIn("status:rejected",
+                      self.wait_for_replies(1)[0].properties)
         self.assertNotIn(finding, self.ok("metrics", self.db))
         self.send("b", "2")
         self.assertIn("status:failed", self.wait_for_replies(2)[1].properties)
