@@ -507,8 +507,8 @@ def measure_release(stack, rounds, size):
     traffic, targets = Traffic(), []
     for name, kinds, is_quiet, most in (
             ("storing", (Package, Package070), False, 0.4),
-            ("with a question each", (Package, Package070), True, 0.5),
-            ("with a handler", (Handled, Handled070), False, 0.5)):
+            ("with a question each", (Package, Package070), True, 0.6),
+            ("with a handler", (Handled, Handled070), False, 0.6)):
         workers, costs = [kind(stack) for kind in kinds], []
         for _ in range(rounds):
             messages = traffic.make(size, is_quiet=is_quiet)

@@ -43,6 +43,11 @@ class Rules(Tables):
         self.later(101)
         self.assertEqual(self.online(), [])
 
+    def test_missed_will_counts_soon_after_a_stopped_workers_report(self):
+        self.receive(live(report()), worker="stopped")
+        self.receive(will())
+        self.assertEqual(self.online(), [])
+
     def test_known_report_is_no_sign_of_life(self):
         for each in (report(), report(-9999, "ahead"),
                      report(0, "unset", time="1970-01-01T00:00:09Z"),

@@ -44,7 +44,8 @@ ON CONFLICT (number) DO UPDATE SET
 WILL = """
 UPDATE postbag_gateway SET offline_ms = {now} WHERE number = ? AND (? OR NOT
   EXISTS (SELECT 1 FROM postbag_report WHERE gateway = number AND worker <> ?
-    AND reported_ms > {now} - ?))"""
+    AND reported_ms > {now} - ?
+    AND (? OR worker IN (SELECT id FROM postbag_worker))))"""
 
 REPORTED = """
 INSERT INTO postbag_report(worker, gateway, reported_ms)
@@ -108,7 +109,8 @@ def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],
                 worker: str, lag_s: float) -> None:
     """When a gateway reconnects, its old will and its new report can go to
     different workers. So a will is ignored if another worker has committed a
-    report in the last `lag_s`, for which the will may have queued."""
+    report in the last `lag_s`, for which the will may have queued. A retained
+    will is newer than what a stopped worker has committed."""
     reported = set()
     for arrival in arrivals:
         health, name = arrival.control, arrival.message.gateway
@@ -116,7 +118,8 @@ def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],
             continue
         number = known[name][0]
         if not health.online:
-            db.run(WILL, number, name in reported, worker, int(lag_s * 1000))
+            db.run(WILL, number, name in reported, worker, int(lag_s * 1000),
+                   not health.is_retained)
             continue
         report = arrival.message.payload.decode()
         if db.storable(report) != report:  # use the escapes of JSON
