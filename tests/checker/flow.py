@@ -3,13 +3,15 @@
 """Sends ten times the size of a small disk through one relay, with three
 outages in which the writer fills the disk.
 
-Without CASES it runs the quick case, or the grid with POSTBAG_PROVE=1.
+Without CASES it runs the quick cases, or the grid with POSTBAG_PROVE=1.
+A `remote` case has receipts, and the keep_s of `postbag setup --remote`.
 """
 import argparse
 import collections
 import contextlib
 import os
 import random
+import shutil
 import socket
 import sqlite3
 import sys
@@ -24,6 +26,7 @@ import backend  # noqa: E402
 import device  # noqa: E402
 import mounts  # noqa: E402
 import mqttwire as wire  # noqa: E402
+import options  # noqa: E402
 import proof  # noqa: E402
 import relay  # noqa: E402
 import rig  # noqa: E402
@@ -42,21 +45,25 @@ BATCH_BYTES = {"sql": 16000, "cli": 64000}
 PATIENCE_S = .6
 # In an outage, payloads must be able to fill at least this share of the disk.
 FAIR_SHARE = 1 / 3
-QUICK = ("3,mixed,sql",)
+# Kept messages must leave this share of the disk to other files.
+FREE_SHARE = 1 / 4
+QUICK = ("3,mixed,sql", "16,60000,sql,remote")
 GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
         "3,100,sql", "3,4000,cli", "3,60000,sql", "3,500000,cli",
         "8,4000,sql", "8,60000,cli", "8,500000,sql",
         "16,4000,sql", "16,60000,sql", "16,500000,cli")
 
-Case = collections.namedtuple("Case", "name disk_bytes sizes writer receipts")
+Case = collections.namedtuple(
+    "Case", "name disk_bytes sizes writer receipts is_remote")
 
 
 def parse_case(name):
     mib, size, writer, *rest = name.split(",")
-    if writer not in BATCH_BYTES or rest not in ([], ["receipts"]):
+    if writer not in BATCH_BYTES or rest not in ([], ["receipts"], ["remote"]):
         raise ValueError(name)
     return Case(name, int(mib) * MIB,
-                MIXED if size == "mixed" else (int(size),), writer, bool(rest))
+                MIXED if size == "mixed" else (int(size),), writer, bool(rest),
+                rest == ["remote"])
 
 
 def payload(number, size):
@@ -179,7 +186,7 @@ class Flow:
         self.gateway.open()
         stack.callback(self.gateway.db.close)
         self.relay = relay.Relay(folder, self.gateway, "main", broker.port, 0)
-        relay.write(self.relay.ini, self._settings())
+        relay.write(self.relay.ini, self._settings(tools))
         self.relay.start()
         stack.callback(self.relay.process.kill)
         rig.wait_for(lambda: self.gateway.db.execute(
@@ -187,7 +194,7 @@ class Flow:
         ).fetchall(), "the relay guards the disk against plain SQL")
         self.writer = Writer(self.gateway, case)
 
-    def _settings(self):
+    def _settings(self, tools):
         settings = {
             "db": self.gateway.path, "run_dir": self.gateway.run_dir,
             "reconnect_base_ms": 50, "reconnect_cap_ms": 100,
@@ -197,6 +204,9 @@ class Flow:
             settings["max_payload"] = MAX_PAYLOAD
         if self.case.receipts:
             settings.update(receipt_topic="gw/receipts", source="/gw")
+        if self.case.is_remote:
+            settings.update(keep_s=options.remote_keep_s(tools.command),
+                            receipt_s=1)
         return settings
 
     def _put_until(self, share):
@@ -219,7 +229,22 @@ class Flow:
         self.writer.put()
         return stored / self.case.disk_bytes
 
+    def _keep_messages(self):
+        """Delivers a disk's worth of messages with hardly any backlog."""
+        for step in range(1, 17):
+            self._put_until(step / 16 / TURNOVER)
+            rig.wait_for(self._is_confirmed, "the receipts", interval=.02)
+        free = shutil.disk_usage(self.gateway.disk).free / self.case.disk_bytes
+        assert free >= FREE_SHARE, f"kept messages leave {free:.0%} free"
+
+    def _is_confirmed(self):
+        return not self.gateway.db.execute(
+            "SELECT 1 FROM outbox JOIN outbox_receipt ON lane = priority"
+            " WHERE seq > confirmed").fetchall()
+
     def run(self):
+        if self.case.is_remote:
+            self._keep_messages()
         for share, starts_empty in ((.2, True), (.5, False), (.8, True)):
             self._put_until(share)
             if starts_empty:
@@ -265,7 +290,7 @@ def run_case(case, tools):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", type=parse_case, metavar="CASES",
-                        help="MIB,BYTES|mixed,sql|cli[,receipts]")
+                        help="MIB,BYTES|mixed,sql|cli[,receipts|remote]")
     parser.add_argument("--command", default=rig.COMMAND, type=os.path.abspath,
                         required=not rig.COMMAND,
                         help="the postbag to test (default POSTBAG_COMMAND)")
