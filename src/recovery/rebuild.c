@@ -9,7 +9,6 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "db/page_check.h"
-#include "db/stand_in.h"
 
 /* A temporary table name that no application will use. */
 #define BLANK "postbag_rebuild_7c1e94"

@@ -16,7 +16,6 @@
 #include "base/error.h"
 #include "base/lesser.h"
 #include "base/mem.h"
-#include "db/stand_in.h"
 
 /* ---- the statements ---- */
 

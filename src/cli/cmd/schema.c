@@ -5,7 +5,6 @@
 #include "cmd/cmd.h"
 #include "common/fstab.h"
 #include "postbag/admin.h"
-#include "postbag/stats.h"
 
 static int print_statement(void *ctx, const char *sql)
 {
