@@ -171,8 +171,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
  * @return POSTBAG_OK, ESTATE (this thread has a transaction open on `w`), EBUSY
  *         (nothing was begun), EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.
- *       A thread that is cancelled meanwhile ends after that wait, without a
- *       transaction.
+ *       A cancelled thread ends after that wait, without a transaction.  Disable
+ *       cancellation around your own SQL, or SQLite may stay locked for good.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
 
@@ -250,7 +250,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_commit(struct postbag_writer *w);
 /** Run ROLLBACK, and release the lock that postbag_begin() took.  Harmless if
     no transaction is open.  If a thread has ended inside its transaction, call
     this on any other thread.  Postbag never does so by itself, because the
-    transaction may have been handed over. */
+    transaction may have been handed over.  If you hand transactions over, clean up
+    after a failed begin with postbag_end(), which spares them. */
 POSTBAG_API void postbag_rollback(struct postbag_writer *w);
 
 /**

@@ -95,6 +95,17 @@ int postbag__db_peek_foreign_keys(struct db *db, int otherwise)
     return is_on;
 }
 
+int postbag__db_peek_is_writing(struct db *db)
+{
+    sqlite3_mutex *mutex = sqlite3_db_mutex(db->handle);
+
+    if (sqlite3_mutex_try(mutex) != SQLITE_OK)
+        return 1;
+    int state = sqlite3_txn_state(db->handle, "main");
+    sqlite3_mutex_leave(mutex);
+    return state == SQLITE_TXN_WRITE;
+}
+
 int postbag__db_is_reading(struct db *db)
 {
     return sqlite3_txn_state(db->handle, "main") == SQLITE_TXN_READ;

@@ -134,6 +134,8 @@ int postbag__db_has_foreign_keys(struct db *db);
 /* The same for a connection that another thread may be using.  It returns
  * `otherwise` if the setting cannot be read at once. */
 int postbag__db_peek_foreign_keys(struct db *db, int otherwise);
+/* Returns 1 if the connection has the write lock, or another thread is using it. */
+int postbag__db_peek_is_writing(struct db *db);
 /* Returns 1 if the connection has a read transaction, and no write lock. */
 int postbag__db_is_reading(struct db *db);
 /* Sleeps very briefly, for a caller that has no port. */

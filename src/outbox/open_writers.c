@@ -116,7 +116,8 @@ int postbag__open_writer_is_orphaned(const struct open_writer *w)
 /* A plain COMMIT does not clear w->thread, so SQLite is asked too. */
 static int is_held_by(const struct open_writer *w, unsigned thread)
 {
-    return w->thread == thread && postbag__in_transaction(w->db);
+    return w->thread == thread && postbag__in_transaction(w->db) &&
+           postbag__db_peek_is_writing(w->db);
 }
 
 int postbag__open_writers_check_deadlock(
@@ -124,7 +125,8 @@ int postbag__open_writers_check_deadlock(
 {
     int err = POSTBAG_OK;
 
-    if (me.holds == 0)
+    /* A nested begin has its own error. */
+    if (me.holds == 0 || postbag__in_transaction(w->db))
         return err;
     lock_list();
     for (const struct open_writer *o = first; o != NULL; o = o->next)

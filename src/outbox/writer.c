@@ -235,7 +235,8 @@ static int wait_and_begin(struct postbag_writer *w)
 
 static void undo_begin(void *w)
 {
-    postbag_rollback(w);
+    if (w != NULL)
+        postbag_rollback(w);
 }
 
 int postbag_begin(struct postbag_writer *w)
@@ -248,12 +249,13 @@ int postbag_begin(struct postbag_writer *w)
     err = wait_and_begin(w);
     postbag__failures_note_begin(w->shared, &w->locked_since_s, err);
     (void)postbag__db_defer_cancel(&w->db, was_deferred);
-    /* A thread that was cancelled while it waited must end here.  Its next
-     * cancellation point would probably be inside SQLite. */
     if (err != POSTBAG_OK)
         postbag__writer_turn_note_failed_begin(&w->turn);
-    else if (POSTBAG__PORT_HAS(w->port, test_cancel))
-        w->port->test_cancel(w->port->ctx, undo_begin, w);
+    /* A thread that was cancelled while it waited must end here.  Its next
+     * cancellation point would probably be inside SQLite, or never come. */
+    if (err != POSTBAG_ESTATE && POSTBAG__PORT_HAS(w->port, test_cancel))
+        w->port->test_cancel(
+            w->port->ctx, undo_begin, err == POSTBAG_OK ? w : NULL);
     return err;
 }
 

@@ -460,6 +460,32 @@ CASE(test_begin_fails_at_once_if_its_thread_has_the_lock_on_another_writer)
     assert_stored(f, 4);
 }
 
+CASE(test_read_transaction_after_a_plain_commit_does_not_count_as_the_lock)
+{
+    struct postbag_writer *other =
+        open_writer(f, tempdb_connect(&f->t), NULL, SHORT_MS);
+
+    assert_ok(begin_and_write(f->w));
+    assert_ok(run(f->w, "COMMIT; BEGIN; SELECT * FROM state"));
+    assert_ok(store(other));
+    assert_ok(commit_by_sql(f->w));
+    close_with_connection(other);
+    assert_stored(f, 2);
+}
+
+CASE(test_nested_begin_keeps_its_result_while_another_writer_has_the_lock)
+{
+    struct postbag_writer *other =
+        open_writer(f, tempdb_connect(&f->t), NULL, SHORT_MS);
+
+    assert_ok(begin_and_write(f->w));
+    assert_ok(run(other, "BEGIN"));
+    assert_int_equal(store(other), POSTBAG_ESTATE);
+    assert_ok(commit_by_sql(other));
+    assert_ok(end_well(f->w));
+    close_with_connection(other);
+}
+
 CASE(test_thread_may_have_transactions_on_two_databases)
 {
     struct tempdb t;
@@ -594,6 +620,20 @@ CASE(test_thread_that_is_cancelled_in_its_begin_leaves_no_transaction)
     assert_non_null(result);
     assert_ok(store(f->w));
     assert_stored(f, 2);
+}
+
+static void *be_cancelled_in_begin(void *w)
+{
+    return pthread_cancel(pthread_self()) || postbag_begin(w) ? w : NULL;
+}
+
+CASE(test_cancelled_thread_ends_after_a_timeout_and_rolls_nothing_back)
+{
+    share_writer(f, f->engine, SHORT_MS);
+    run_thread(f, begin_and_return);
+    run_thread(f, be_cancelled_in_begin);
+    assert_ok(call(f->b, end_well));
+    assert_stored(f, 1);
 }
 
 /* ---- the engine's turn ---- */
