@@ -263,7 +263,7 @@ int postbag__known_good_link_ended(struct retry *r, enum suspicion_end end)
     if (g->for_seq != 0 && may_be_refusal)
         postbag__probe_note_known_good(r, g->topic, 0);
     g->is_due = may_be_refusal && g->last_try_seq != 0 &&
-                g->lost_seq == g->last_try_seq && !was_trial;
+                g->lost_seq == g->last_try_seq;
     g->for_seq = g->trial_seq = g->last_try_seq = 0;
     return was_trial ? (int)g->tries[(uint64_t)g->lost_seq % TRIED_ROWS].count
                      : 0;

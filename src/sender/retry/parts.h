@@ -199,7 +199,7 @@ struct known_good {
     /* Rows that are tried on this connection, before a repeat: a suspect, and a row
      * that has no further try. */
     int64_t trial_seq, last_try_seq;
-    /* Set if a parked row's last try has ended the previous connection.  The repeat
+    /* Set if a row's last try has ended the previous connection.  The repeat
      * then does not wait for another backoff. */
     int is_due;
     /* The last row that was alone in flight at a disconnect. */

@@ -281,6 +281,7 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
  * the connection works.  It stops waiting when such a PUBACK is unlikely to
  * come:
  * - The held queue is at its limit, so other messages cannot be sent.
+ * - A known-good message is due, and is sent in the suspect's place.
  * - There is a backlog, but nothing is in flight after YOUNG_US.  The backlog
  *   is then stuck, for example behind an older message of the same key.
  * - There is no backlog, and the connection is at least YOUNG_US old.
@@ -288,7 +289,8 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
  *   waited.  Another message may be causing those disconnects. */
 static int may_try_suspect(struct retry *r, int64_t age_us)
 {
-    if (r->poison.suspicion.was_acked || r->held->limit.is_reached)
+    if (r->poison.suspicion.was_acked || r->held->limit.is_reached ||
+        r->known_good.is_due)
         return 1;
     if (postbag__cursor_has_backlog(r->cursor))
         return age_us >= YOUNG_US && r->flow->window.used == 0;
