@@ -10,7 +10,6 @@
 #include "base/error.h"
 #include "disk/disk.h"
 #include "outbox/held_store.h"
-#include "postbag/admin.h"
 #include "query/finding_store.h"
 #include "query/status_store.h"
 #include "recovery/vacuum.h"

@@ -9,7 +9,6 @@
 #include "base/side_file.h"
 #include "outbox/dest_store.h"
 #include "outbox/lease.h"
-#include "postbag/admin.h"
 #include "schema/schema.h"
 
 int postbag_admin_dest_add(

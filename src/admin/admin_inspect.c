@@ -7,7 +7,6 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "inbox/consumer_store.h"
-#include "postbag/admin.h"
 #include "query/inspect_store.h"
 #include "query/report_store.h"
 #include "query/status_store.h"

@@ -9,7 +9,6 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/side_file.h"
-#include "postbag/admin.h"
 #include "recovery/salvage.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
@@ -170,20 +169,14 @@ static int open_to(struct salvage *s, const struct postbag_admin_config *c)
 
 static int count(struct db *db, struct postbag_salvaged *out)
 {
-    int err = SQL_GET(db,
-        "SELECT count(*) FROM outbox WHERE EXISTS (SELECT 1"
+    return SQL_GET(db,
+        "SELECT count(*), (SELECT count(*) FROM outbox_held),"
+        " (SELECT count(*) FROM inbox) FROM outbox WHERE EXISTS (SELECT 1"
         " FROM outbox_cursor c WHERE c.lane = priority AND c.acked < seq"
         " AND (outbox.dest IS NULL OR outbox.dest = c.dest)"
         " AND NOT EXISTS (SELECT 1 FROM outbox_held h"
         "  WHERE h.dest = c.dest AND h.seq = outbox.seq))",
-        SQL_TO(&out->messages));
-
-    if (err == POSTBAG_OK)
-        err =
-            SQL_GET(db, "SELECT count(*) FROM outbox_held", SQL_TO(&out->held));
-    return err == POSTBAG_OK ? SQL_GET(db, "SELECT count(*) FROM inbox",
-                                   SQL_TO(&out->commands))
-                             : err;
+        SQL_TO(&out->messages), SQL_TO(&out->held), SQL_TO(&out->commands));
 }
 
 /* Copies the old database's owner and permissions to the new files, which will

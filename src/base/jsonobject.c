@@ -7,38 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "base/utf8.h"
-
-enum { FIRST_SIZE = 256 };
-
-static int make_room(struct jsonobject *j, size_t len)
-{
-    size_t size = j->size == 0 ? FIRST_SIZE : j->size;
-    char *text;
-
-    if (j->failed)
-        return 0;
-    while (size - j->len < len)
-        size *= 2;
-    if (size == j->size)
-        return 1;
-    text = postbag__resize(j->text, size);
-    if (text == NULL) {
-        j->failed = 1;
-        return 0;
-    }
-    j->text = text;
-    j->size = size;
-    return 1;
-}
 
 static void put(struct jsonobject *j, const char *bytes, size_t len)
 {
-    if (!make_room(j, len))
-        return;
-    memcpy(j->text + j->len, bytes, len);
-    j->len += len;
+    postbag__arena_append(&j->text, bytes, len);
 }
 
 /* Writes one ASCII character.  Returns the number of bytes consumed, always 1. */
@@ -87,7 +60,7 @@ static void put_string(struct jsonobject *j, const char *text)
 void postbag__jsonobject_add(
     struct jsonobject *j, const char *name, const char *value)
 {
-    put(j, j->len == 0 ? "{" : ",", 1);
+    put(j, j->text.used == 0 ? "{" : ",", 1);
     put_string(j, name);
     put(j, ":", 1);
     put_string(j, value);
@@ -97,10 +70,12 @@ char *postbag__jsonobject_end(struct jsonobject *j)
 {
     char *text;
 
-    put(j, j->len == 0 ? "{}" : "}", j->len == 0 ? 3 : 2);
-    if (j->failed)
-        postbag__free(j->text);
-    text = j->failed ? NULL : j->text;
+    if (j->text.used == 0)
+        put(j, "{", 1);
+    put(j, "}", 1);
+    if (j->failed || j->text.err != POSTBAG_OK)
+        postbag__arena_free(&j->text);
+    text = j->text.bytes;
     memset(j, 0, sizeof(*j));
     return text;
 }

@@ -11,13 +11,11 @@
 #ifndef POSTBAG_SRC_JSONOBJECT_H
 #define POSTBAG_SRC_JSONOBJECT_H
 
-#include <stddef.h>
+#include "base/arena.h"
 
 struct jsonobject {
-    char *text;
-    size_t len;
-    size_t size;
-    int failed;
+    struct arena text;
+    int failed; /* the caller had no memory for a member */
 };
 
 /* Adds one member to the object.  Bytes that are not valid UTF-8 become U+FFFD. */

@@ -99,12 +99,10 @@ int postbag_is_mqtt_text(const char *text, size_t len)
     const unsigned char *p = (const unsigned char *)text;
     size_t i = plain_prefix(p, len);
 
-    if (i < len && !postbag__utf8_is_valid(text + i, len - i))
-        return 0;
     while (i < len) {
-        size_t n = sequence_length(p[i]);
+        size_t n = character(p + i, len - i);
 
-        if (is_disallowed(code_point(p + i, n)))
+        if (n == 0 || is_disallowed(code_point(p + i, n)))
             return 0;
         i += n;
     }

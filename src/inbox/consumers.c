@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/abi.h"
-#include "base/error.h"
 #include "base/mem.h"
 #include "base/topicfilter.h"
 #include "inbox/identity/identity.h"

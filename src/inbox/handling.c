@@ -28,7 +28,6 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/utf8.h"
-#include "db/wal.h"
 #include "db/write_turn.h"
 #include "inbox/inbox_room.h"
 #include "inbox/reply.h"

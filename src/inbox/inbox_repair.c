@@ -7,7 +7,6 @@
  */
 #include "inbox/inbox_repair.h"
 
-#include "db/query.h"
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 

@@ -205,9 +205,8 @@ static int find_dead(
     out->message.struct_size = sizeof(out->message);
     if (found != 1)
         return found;
-    size_t len;
-    const struct postbag_id *id = postbag__col_bytes(&out->row, 1, &len);
-    out->message.id = len == sizeof(*id) ? id : NULL;
+    if (postbag__col_copy(&out->row, 1, out->id.b, sizeof(out->id.b)))
+        out->message.id = &out->id;
     out->message.headers = postbag__col_text(&out->row, 0);
     return 1;
 }
@@ -236,8 +235,6 @@ static void read_kept(struct reply_row *r)
 {
     struct postbag_command *c = &r->command;
     struct stmt *s = &r->row;
-    size_t len;
-    const void *boot = postbag__col_bytes(s, 22, &len);
 
     r->n = postbag__col_i64(s, 12);
     c->struct_size = sizeof(*c);
@@ -250,10 +247,8 @@ static void read_kept(struct reply_row *r)
     r->status = postbag__col_text(s, 19);
     r->is_allowed = postbag__col_i64(s, 20) != 0;
     r->kept.wall_ms = postbag__col_i64(s, 21);
-    if (len != sizeof(r->kept.boot))
-        return;
-    memcpy(r->kept.boot, boot, len);
-    r->kept.mono_ms = postbag__col_i64(s, 23);
+    if (postbag__col_copy(s, 22, r->kept.boot, sizeof(r->kept.boot)))
+        r->kept.mono_ms = postbag__col_i64(s, 23);
 }
 
 int postbag__reply_priority(

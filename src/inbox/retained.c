@@ -2,8 +2,6 @@
 /* See retained.h. */
 #include "inbox/retained.h"
 
-#include "db/wal.h"
-
 #include <string.h>
 
 #include "schema/meta_keys.h"

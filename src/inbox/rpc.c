@@ -45,19 +45,12 @@ const char *postbag__rpc_response_topic(struct arena *out, const char *topic)
     static const char request[] = "request/";
     static const char response[] = "response/";
     size_t len = stem(topic);
-    size_t size = strlen(topic) + 1;
-    char *text;
 
     postbag__arena_reset(out);
     if (!ends_in(topic, len, "rpc/request/"))
         return NULL;
-    /* Copy the topic, and replace "request/" with "response/", which is one
-     * character longer.  The copy has room for that: `size` includes the topic's
-     * NUL, and the arena adds another one. */
-    text = postbag__arena_at(out, postbag__arena_add(out, topic, size));
-    if (text == NULL)
-        return NULL;
-    memcpy(text + len - strlen(request), response, sizeof(response));
-    memcpy(text + len + 1, topic + len, size - len);
-    return text;
+    postbag__arena_append(out, topic, len - strlen(request));
+    postbag__arena_append(out, response, strlen(response));
+    postbag__arena_append(out, topic + len, strlen(topic + len));
+    return out->err == POSTBAG_OK ? out->bytes : NULL;
 }

@@ -35,22 +35,17 @@ static void log_filter(const struct session *s, int level,
 
 /* Copies the stored filter list.  An extra NUL is appended, in case the list is
  * damaged and lacks its final NUL. */
-static int copy_list(struct stmt *s, struct filter_list *out)
+static int copy_list(struct stmt *s, struct arena *out)
 {
     size_t len = 0;
     const void *bytes = postbag__col_bytes(s, 0, &len);
 
-    out->bytes = postbag__alloc(len + 1);
-    if (out->bytes == NULL)
-        return POSTBAG_ENOMEM;
-    if (len > 0)
-        memcpy(out->bytes, bytes, len);
-    out->len = len;
-    return POSTBAG_OK;
+    (void)postbag__arena_add(out, len > 0 ? bytes : "", len);
+    return out->err;
 }
 
 static int write_list(
-    struct lease *lease, uint32_t server, const struct filter_list *list)
+    struct lease *lease, uint32_t server, const struct arena *list)
 {
     int err = postbag__lease_begin(lease, DB_NORMAL);
 
@@ -59,7 +54,7 @@ static int write_list(
     err = SQL_RUN(lease->db,
         "REPLACE INTO outbox_meta(key, value) VALUES (" KEY ", ?3)",
         SQL_TEXT(lease->dest), SQL_INT(server),
-        SQL_BLOB(list->bytes, list->len));
+        SQL_BLOB(list->bytes, list->used - 1));
     return postbag__lease_end(lease, err);
 }
 
@@ -77,12 +72,11 @@ static int load(struct session *s)
         SQL_TEXT(s->lease->dest), SQL_INT(s->server));
     int err = found < 0 ? found : POSTBAG_OK;
 
-    postbag__free(s->stored.bytes);
-    s->stored = (struct filter_list){0};
+    postbag__arena_free(&s->stored);
     if (found == 1)
         err = copy_list(&row, &s->stored);
     postbag__finish(&row);
-    for (size_t at = 0; at < s->stored.len && err == POSTBAG_OK;) {
+    for (size_t at = 0; at < s->stored.used && err == POSTBAG_OK;) {
         const char *text = s->stored.bytes + at;
 
         if (postbag__filter_is_valid(text))
@@ -93,27 +87,21 @@ static int load(struct session *s)
     return err;
 }
 
-static int make_list(const struct session *s, struct filter_list *out)
+static int make_list(const struct session *s, struct arena *out)
 {
-    size_t size = 1;
-
-    for (size_t i = 0; i < s->filters.count; i++)
-        size += strlen(s->filters.list[i].text) + 1;
-    *out = (struct filter_list){.bytes = postbag__alloc(size)};
-    if (out->bytes == NULL)
-        return POSTBAG_ENOMEM;
+    (void)postbag__arena_add(out, "", 0);
     for (size_t i = 0; i < s->filters.count; i++) {
-        size = strlen(s->filters.list[i].text) + 1;
-        memcpy(out->bytes + out->len, s->filters.list[i].text, size);
-        out->len += size;
+        const char *text = s->filters.list[i].text;
+
+        postbag__arena_append(out, text, strlen(text) + 1);
     }
-    return POSTBAG_OK;
+    return out->err;
 }
 
-static int is_stored(const struct session *s, const struct filter_list *list)
+static int is_stored(const struct session *s, const struct arena *list)
 {
-    return s->stored.bytes != NULL && s->stored.len == list->len &&
-           memcmp(s->stored.bytes, list->bytes, list->len) == 0;
+    return s->stored.used == list->used &&
+           memcmp(s->stored.bytes, list->bytes, list->used) == 0;
 }
 
 /* Saves the session's filters if they have changed.  A stored list that could not
@@ -121,17 +109,17 @@ static int is_stored(const struct session *s, const struct filter_list *list)
  * commands. */
 static void save(struct session *s, int64_t now_us)
 {
-    struct filter_list list = {0};
+    struct arena list = {0};
     int err = s->is_loaded ? make_list(s, &list) : POSTBAG_OK;
 
-    if (list.bytes != NULL && !is_stored(s, &list))
+    if (err == POSTBAG_OK && list.bytes != NULL && !is_stored(s, &list))
         err = write_list(s->lease, s->server, &list);
     s->save_us = err == POSTBAG_OK ? 0 : now_us + SAVE_AGAIN_US;
     if (err != POSTBAG_OK || list.bytes == NULL) {
-        postbag__free(list.bytes);
+        postbag__arena_free(&list);
         return;
     }
-    postbag__free(s->stored.bytes);
+    postbag__arena_free(&s->stored);
     s->stored = list;
 }
 
@@ -406,5 +394,5 @@ int64_t postbag__session_deadline(const struct session *s)
 void postbag__session_close(struct session *s)
 {
     postbag__filters_clear(&s->filters);
-    postbag__free(s->stored.bytes);
+    postbag__arena_free(&s->stored);
 }

@@ -14,15 +14,10 @@
 #ifndef POSTBAG_SRC_SESSION_H
 #define POSTBAG_SRC_SESSION_H
 
+#include "base/arena.h"
 #include "inbox/consumers.h"
 #include "inbox/session_filters.h"
 #include "outbox/lease.h"
-
-/* Topic filters, each followed by a NUL. */
-struct filter_list {
-    char *bytes; /* free with postbag__free; NULL: no list */
-    size_t len;
-};
 
 /* Set the first four fields, all borrowed, and zero the rest. */
 struct session {
@@ -46,8 +41,9 @@ struct session {
     /* Set if granted_s is known.  The broker or the transport may not report
      * it. */
     int has_expiry;
-    /* The filters that are saved in the database for the broker `server`. */
-    struct filter_list stored;
+    /* The filters that are saved in the database for the broker `server`.  Each
+     * is followed by a NUL, and the arena adds one more after the list. */
+    struct arena stored;
     int is_loaded;   /* `stored` was read successfully */
     int64_t save_us; /* when to retry saving the filters; 0 if they are saved */
     /* When to save the consumers' names in the database; INT64_MAX once saved. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "query/drain_store.h"
 
-#include "db/db.h"
 #include "outbox/receipt_store.h"
 
 int postbag__loss_mark_read(

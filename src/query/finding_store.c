@@ -5,7 +5,6 @@
 
 #include "base/lesser.h"
 #include "base/utf8.h"
-#include "db/db.h"
 #include "disk/disk.h"
 #include "outbox/held_store.h"
 #include "schema/names.h"

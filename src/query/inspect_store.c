@@ -4,7 +4,6 @@
 #include "query/inspect_store.h"
 
 #include "base/error.h"
-#include "db/db.h"
 #include "outbox/lost_store.h"
 
 /* ---- commands ---- */
@@ -56,16 +55,6 @@ int postbag__list_inbox(struct db *db,
     return err;
 }
 
-static const void *read_bytes(
-    struct stmt *s, int col, size_t *len, unsigned *is_text)
-{
-    if (postbag__col_is_null(s, col))
-        return NULL;
-    if (is_text != NULL)
-        *is_text = postbag__col_is_text(s, col) != 0;
-    return postbag__col_bytes(s, col, len);
-}
-
 int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
     size_t id_len,
     int (*each)(void *ctx, const struct postbag_inbox_detail *command),
@@ -85,13 +74,15 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
         int col = INBOX_COLUMNS;
 
         read_inbox(&s, &c.row);
-        c.payload = read_bytes(&s, col++, &c.row.payload_len, &c.is_text);
+        c.is_text = postbag__col_is_text(&s, col) != 0;
+        c.payload = postbag__col_bytes(&s, col++, &c.row.payload_len);
         c.content_type = postbag__col_text(&s, col++);
         c.headers = postbag__col_text(&s, col++);
         c.key_version = postbag__col_i64(&s, col++);
         c.response_topic = postbag__col_text(&s, col++);
-        c.correlation = read_bytes(&s, col++, &c.correlation_len, NULL);
-        c.result = read_bytes(&s, col, &c.result_len, &c.result_is_text);
+        c.correlation = postbag__col_bytes(&s, col++, &c.correlation_len);
+        c.result_is_text = postbag__col_is_text(&s, col) != 0;
+        c.result = postbag__col_bytes(&s, col, &c.result_len);
         err = each(ctx, &c);
         if (err != 0)
             break;

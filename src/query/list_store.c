@@ -10,7 +10,6 @@
 
 #include "base/error.h"
 #include "base/lesser.h"
-#include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "schema/schema.h"
 
@@ -150,13 +149,9 @@ static int call(const struct list *l, const struct postbag_row *row,
 
 static void read_row(struct stmt *s, struct postbag_row *row)
 {
-    size_t id_len;
-    const void *id = postbag__col_bytes(s, 1, &id_len);
-
     memset(row, 0, sizeof(*row));
     row->seq = postbag__col_i64(s, 0);
-    if (id_len == sizeof(row->id.b))
-        memcpy(row->id.b, id, id_len);
+    (void)postbag__col_copy(s, 1, row->id.b, sizeof(row->id.b));
     row->topic = postbag__col_string(s, 2);
     row->key = postbag__col_text(s, 3);
     row->priority = (unsigned)postbag__col_i64(s, 4);

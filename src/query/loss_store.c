@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/lesser.h"
-#include "db/db.h"
 #include "schema/meta_keys.h"
 
 #define ID(name) POSTBAG_PROBLEM_##name,

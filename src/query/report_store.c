@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "db/db.h"
 #include "inbox/inbox_errors.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/gauge.h"

@@ -15,7 +15,6 @@
 
 #include "base/error.h"
 #include "base/lesser.h"
-#include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "outbox/row.h"
 #include "schema/schema.h"

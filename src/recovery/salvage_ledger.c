@@ -154,13 +154,7 @@ static const char *const inbox[] = {
     "  AND processed_ms IS NOT NULL",
     "UPDATE inbox SET processed_ms = received_ms"
     " WHERE state = 'done' AND processed_ms IS NULL",
-    "DELETE FROM inbox_key AS k WHERE NOT EXISTS (SELECT 1 FROM inbox i"
-    "  WHERE i.arrival = k.arrival AND i.consumer = k.consumer"
-    "  AND i.key = k.key AND i.key_version = k.last_version"
-    "  AND i.state <> 'deferred')"
-    " AND (k.arrival IN (SELECT arrival FROM inbox)"
-    "  OR NOT EXISTS (SELECT 1 FROM inbox i WHERE i.consumer = k.consumer"
-    "   AND i.key = k.key AND i.state = 'deferred'))",
+    "DELETE FROM " VERIFY_STRAY_INBOX_KEYS,
     "DELETE FROM inbox_sum WHERE min(max_rows, max_bytes, forgotten) < 0",
     "INSERT OR IGNORE INTO inbox_sum(only) VALUES (1)",
     "UPDATE inbox_sum SET (open_rows, open_bytes, done_rows) = (SELECT"

@@ -420,9 +420,7 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
         w->list = more;
         w->size = size;
     }
-    w->list[w->count].lo = lo;
-    w->list[w->count].hi = hi;
-    w->count++;
+    w->list[w->count++] = (struct range){lo, hi};
     return POSTBAG_OK;
 }
 

@@ -404,13 +404,7 @@ static const struct verify_rule rules[] = {
         "SELECT NULL, printf('version %lld is the last one of key %s and"
         " consumer %s, but command %lld does not say so', last_version,"
         " substr(quote(key), 1, 60), substr(quote(consumer), 1, 60), arrival)"
-        " FROM inbox_key k WHERE NOT EXISTS (SELECT 1 FROM inbox i"
-        "  WHERE i.arrival = k.arrival AND i.consumer = k.consumer"
-        "  AND i.key = k.key AND i.key_version = k.last_version"
-        "  AND i.state <> 'deferred')"
-        " AND (k.arrival IN (SELECT arrival FROM inbox)"
-        "  OR NOT EXISTS (SELECT 1 FROM inbox i WHERE i.consumer = k.consumer"
-        "   AND i.key = k.key AND i.state = 'deferred'))"},
+        " FROM " VERIFY_STRAY_INBOX_KEYS},
     {"meta", "SELECT NULL, printf('there is no %s', column1)"
              " FROM (VALUES ('" META_STREAM "'), ('" META_MACHINE "'),"
              " ('" META_FILE "'),"

@@ -4,7 +4,6 @@
 #include "schema/receipt_schema.h"
 
 #include "schema/fragments.h"
-#include "schema/meta_keys.h"
 
 /* clang-format off */
 static const char add[] =

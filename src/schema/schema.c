@@ -8,7 +8,6 @@
 #include "schema/schema.h"
 
 #include "base/error.h"
-#include "db/db.h"
 #include "schema/meta_keys.h"
 #include "schema/names.h"
 

@@ -2,7 +2,6 @@
 #include "schema/version.h"
 
 #include "base/error.h"
-#include "db/db.h"
 #include "schema/meta_keys.h"
 
 int postbag__schema_check_finished(struct db *db)

@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "base/hex.h"
 #include "base/mem.h"
-#include "db/query.h"
 #include "inbox/identity/identity.h"
 
 void postbag__event_clear(struct event *e)

@@ -5,7 +5,6 @@
 
 #include "base/topicfilter.h"
 #include "base/utf8.h"
-#include "db/query.h"
 #include "inbox/identity/identity.h"
 #include "schema/meta_keys.h"
 
