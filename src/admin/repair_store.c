@@ -88,11 +88,9 @@ static int find_discardable(
         SQL_BLOB_IF(id != NULL, id->b, sizeof(id->b)), SQL_TO(seq),
         SQL_TO(&is_passed));
 
-    if (found < 0)
-        return found;
-    if (!found)
-        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
-            "there is no such held or dead message");
+    if (found != 1)
+        return postbag__sql_require(
+            db, found, "there is no such held or dead message");
     if (!is_passed)
         return postbag__fail(
             &db->fault, POSTBAG_EAGAIN, "an older message is not settled yet");

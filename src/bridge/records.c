@@ -141,8 +141,7 @@ static int load(struct bridge_context *ctx, const struct route *broker,
 
     *out =
         found == 1 ? parse(postbag__col_string(&row, 0)) : (struct record){0};
-    postbag__finish(&row);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&row, found);
 }
 
 static int erase(struct store *s, const char *key)

@@ -87,8 +87,7 @@ int store_read_stream(struct store *s)
 
     if (found == 1 && strlen(postbag__col_string(&row, 0)) == STREAM_DIGITS)
         memcpy(s->stream, postbag__col_string(&row, 0), STREAM_DIGITS);
-    postbag__finish(&row);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&row, found);
 }
 
 /* A failure to reopen the writer is ignored, because store_begin tries again. */

@@ -128,9 +128,15 @@ int postbag__sql_select(struct db *db, struct stmt *s, const char *sql, ...)
     return found;
 }
 
-int postbag__sql_require_row(struct db *db, int found)
+int postbag__sql_end(struct stmt *s, int found)
+{
+    postbag__finish(s);
+    return found < 0 ? found : POSTBAG_OK;
+}
+
+int postbag__sql_require(struct db *db, int found, const char *text)
 {
     if (found == 0)
-        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND, "no such row");
+        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND, "%s", text);
     return found == 1 ? POSTBAG_OK : found;
 }

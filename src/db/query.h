@@ -28,7 +28,8 @@
 #define SQL_FIND(db, ...) postbag__sql_find(db, __VA_ARGS__, SQL_END)
 /* Like SQL_FIND, for a row that must exist.  Returns POSTBAG_OK, POSTBAG_ENOTFOUND
  * or another error. */
-#define SQL_GET(db, ...) postbag__sql_require_row(db, SQL_FIND(db, __VA_ARGS__))
+#define SQL_GET(db, ...) \
+    postbag__sql_require(db, SQL_FIND(db, __VA_ARGS__), "no such row")
 
 /*
  * SQL_SELECT reads several rows, or columns that are not integers.  It steps to
@@ -46,7 +47,15 @@
 /* Like SQL_SELECT, for a row that must exist.  Returns POSTBAG_OK,
  * POSTBAG_ENOTFOUND or another error. */
 #define SQL_GET_ROW(db, s, ...) \
-    postbag__sql_require_row(db, SQL_SELECT(db, s, __VA_ARGS__))
+    postbag__sql_require(db, SQL_SELECT(db, s, __VA_ARGS__), "no such row")
+
+/* Finishes `s`, for a query in which a missing row is no error.  Returns `found`
+ * if that is an error, and otherwise POSTBAG_OK. */
+POSTBAG_CHECK int postbag__sql_end(struct stmt *s, int found);
+
+/* Turns the result 1 of a query into OK, and 0 into ENOTFOUND with this text. */
+POSTBAG_CHECK int postbag__sql_require(
+    struct db *db, int found, const char *text);
 
 /* ---- arguments ---- */
 
@@ -104,7 +113,5 @@ POSTBAG_CHECK int postbag__sql_vrun(
 POSTBAG_CHECK int postbag__sql_find(struct db *db, const char *sql, ...);
 POSTBAG_CHECK int postbag__sql_select(
     struct db *db, struct stmt *s, const char *sql, ...);
-/* Turns 1 into OK, and 0 into ENOTFOUND. */
-POSTBAG_CHECK int postbag__sql_require_row(struct db *db, int found);
 
 #endif

@@ -30,8 +30,7 @@ int postbag__arguments_read(
     else if (found == 1 &&
              (text == NULL || postbag__arena_add(out, text, strlen(text)) < 0))
         found = postbag__fail(&db->fault, POSTBAG_ENOMEM, "no memory");
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&s, found);
 }
 
 const char *postbag_arguments(

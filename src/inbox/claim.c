@@ -17,7 +17,6 @@
 
 #include "base/abi.h"
 #include "base/error.h"
-#include "base/mem.h"
 #include "base/sha256.h"
 #include "base/utf8.h"
 #include "db/query.h"
@@ -65,13 +64,10 @@ static int copy_result(
 
     if (postbag__col_is_null(s, 4))
         return POSTBAG_OK;
-    w->result = postbag__alloc(len + 1);
-    if (w->result == NULL)
+    if (postbag__arena_add(&w->result, len > 0 ? bytes : "", len) < 0)
         return postbag__fail(
             &w->db.fault, POSTBAG_ENOMEM, "no memory for a result");
-    if (len > 0)
-        memcpy(w->result, bytes, len);
-    c->result = w->result;
+    c->result = w->result.bytes;
     c->result_len = len;
     return POSTBAG_OK;
 }
@@ -141,8 +137,7 @@ int postbag_inbox_claim(struct postbag_writer *w,
         return postbag__fail(&w->db.fault, err,
             "claim: struct_size is not set, or unknown fields are set");
     memset(&found, 0, sizeof(found));
-    postbag__free(w->result);
-    w->result = NULL;
+    postbag__arena_free(&w->result);
     err = check(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag__writer_check_transaction(w, "a claim");

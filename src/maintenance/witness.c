@@ -138,8 +138,7 @@ static int read_stream(struct file_witness *w)
 
     if (found == 1)
         (void)postbag__col_copy(&s, 0, w->current.stream, 16);
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&s, found);
 }
 
 static int read_current(struct file_witness *w)

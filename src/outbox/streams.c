@@ -73,8 +73,7 @@ static int load(struct db *db, const char *dest, struct streams *out,
             memcpy(last, out->list[out->count - 1].id, 16);
         }
     }
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 /* Ends the newest stream at the seq `end`.  If that leaves the stream without

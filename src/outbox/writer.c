@@ -100,7 +100,7 @@ void postbag_writer_close(struct postbag_writer *w)
     if (w->holds_gate)
         postbag__lobby_leave(w->shared, w->ticket);
     postbag__writer_turn_close(&w->turn);
-    postbag__free(w->result);
+    postbag__arena_free(&w->result);
     postbag__free(w->bookmarks);
     postbag__arena_free(&w->pulled);
     postbag__arena_free(&w->arguments);

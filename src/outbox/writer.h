@@ -46,9 +46,8 @@ struct postbag_writer {
     /* The topic filters that replies to commands may use, or NULL if none were
      * given. */
     const char *reply_topics;
-    /* Owns the stored result that postbag_inbox_claim last returned, or is
-     * NULL. */
-    void *result;
+    /* Owns the stored result that postbag_inbox_claim last returned. */
+    struct arena result;
     /* Owns the strings of the last command that was pulled from the inbox. */
     struct arena pulled;
     struct arena arguments; /* owns the last result of postbag_arguments */

@@ -80,8 +80,7 @@ int postbag__dropped_tables_read(
     if (err == 1)
         (void)snprintf(out->recreated, sizeof(out->recreated), "%s",
             postbag__col_string(&s, 0));
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 /* The "+" in "+state" keeps SQLite from using the index of retries.  Visiting the

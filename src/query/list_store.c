@@ -172,10 +172,7 @@ static int read_first_seq(struct list *l)
         SQL_FIND(l->db, "SELECT first_seq FROM outbox_dest WHERE name = ?1",
             SQL_TEXT(l->filter->dest), SQL_TO(&l->first_seq));
 
-    if (found == 0)
-        return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
-            "there is no destination of that name");
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_require(l->db, found, NO_SUCH_DEST);
 }
 
 static int read_cursors(struct list *l)

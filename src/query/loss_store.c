@@ -29,8 +29,7 @@ static int read_numbers(struct db *db, const char *dest, int64_t n[NUMBERS])
 
     for (int i = 0; err == 1 && i < NUMBERS; err = postbag__row(&s))
         n[i++] = postbag__col_i64(&s, 0);
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 /* Returns the time that lies age_s seconds before `then`.  The result is in seconds
@@ -71,8 +70,7 @@ int postbag__losses_read(struct db *db, const char *dest,
         drops->count = (uint32_t)postbag__col_i64(&s, 0);
         drops->last_s = time_of(&then, 0, now);
     }
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 int postbag__losses_write(struct db *db, const char *dest,

@@ -80,8 +80,7 @@ int postbag__kept_replies_read(
         out->kept_replies = postbag__col_i64(&s, 0);
         out->kept_reply_age_ms = postbag__row_age_ms(&s, 1, now);
     }
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 /* Only the first due command of each consumer is read, because it is that
@@ -137,8 +136,7 @@ static int read_slowest(struct db *db, int by_bytes, char out[65])
 
     if (found == 1)
         (void)snprintf(out, 65, "%s", postbag__col_string(&s, 0));
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&s, found);
 }
 
 int postbag__wal_used_read(struct db *db, struct postbag_database *out)
@@ -274,8 +272,7 @@ int postbag__urgent_age_read(
         SQL_TEXT(dest));
 
     *out = err == 1 ? postbag__row_age_ms(&s, 0, now) : 0;
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 /* Counts each consumer's commands by state, while reading few rows:

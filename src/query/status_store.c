@@ -45,9 +45,7 @@ static int read_dest(struct db *db, const char *dest, const struct moment *now,
 
     if (found != 1) {
         postbag__finish(&s);
-        return found < 0 ? found
-                         : postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
-                               "there is no destination of that name");
+        return postbag__sql_require(db, found, NO_SUCH_DEST);
     }
     const void *owner = postbag__col_bytes(&s, 1, &owner_len);
     const void *boot = postbag__col_bytes(&s, 2, &boot_len);
@@ -187,8 +185,7 @@ static int take_oldest(struct stmt *s, int found, const struct moment *now,
         out->oldest_ms = postbag__col_i64(s, 0);
         out->oldest_age_ms = age;
     }
-    postbag__finish(s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(s, found);
 }
 
 /* Finds the oldest pending or held row, and counts the reserved rows.

@@ -116,8 +116,7 @@ static int read_rowid(
 
     if (found >= 0)
         *out = found == 1 ? postbag__col_i64(&s, 0) : none;
-    postbag__finish(&s);
-    return found == 1 ? POSTBAG_OK : found;
+    return postbag__sql_end(&s, found);
 }
 
 /*

@@ -238,15 +238,11 @@ static int open_lines(struct salvage *s)
  * name as one of them. */
 static int sweep(struct salvage *s)
 {
-    static const char *const statements[] = {
-        "DROP TABLE temp.aside",
-        "DROP TABLE temp.gone",
-        "DROP TABLE temp.lanes",
-        "DROP TABLE temp.merged",
-        "DROP TABLE IF EXISTS temp.known",
-    };
-
-    return POSTBAG__EXEC_ALL(s->to, statements);
+    return postbag__exec(s->to, "DROP TABLE temp.aside;"
+                                "DROP TABLE temp.gone;"
+                                "DROP TABLE temp.lanes;"
+                                "DROP TABLE temp.merged;"
+                                "DROP TABLE IF EXISTS temp.known");
 }
 
 /*

@@ -570,8 +570,7 @@ static int walk_up(struct walk *w)
     }
     if (got < 0)
         err = note_read_error(w->t, got);
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 /* Copies rows in descending key order.  It stops at the first row that the new
@@ -591,8 +590,7 @@ static int walk_down(struct walk *w)
     w->t->damaged = damaged;
     if (got < 0)
         err = note_read_error(w->t, got);
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 static int copy_by_key(struct walk *w)

@@ -43,8 +43,7 @@ static int generate(struct db *db, const char *query, char **out)
         if (*out == NULL)
             err = postbag__fail(&db->fault, POSTBAG_ENOMEM, "out of memory");
     }
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
+    return postbag__sql_end(&s, err);
 }
 
 static int run_generated(struct db *db, const char *query)

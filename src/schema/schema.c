@@ -150,8 +150,5 @@ int postbag__schema_find_dest(struct db *db, const char *dest)
     int found = SQL_FIND(
         db, "SELECT 1 FROM outbox_dest WHERE name = ?1", SQL_TEXT(dest));
 
-    if (found == 0)
-        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
-            "there is no destination of that name");
-    return found == 1 ? POSTBAG_OK : found;
+    return postbag__sql_require(db, found, NO_SUCH_DEST);
 }

@@ -23,6 +23,8 @@ POSTBAG_CHECK int postbag__schema_finish(struct db *db);
 POSTBAG_CHECK int postbag__schema_note(
     struct db *db, const char *key, int64_t value);
 
+#define NO_SUCH_DEST "there is no destination of that name"
+
 /* Returns OK if the destination exists, and ENOTFOUND if it does not. */
 POSTBAG_CHECK int postbag__schema_find_dest(struct db *db, const char *dest);
 

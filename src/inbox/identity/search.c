@@ -267,8 +267,7 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
         take_member(&s, is_event, out);
     else
         out->missing = INBOX_NO_ID ": the payload is not JSON";
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&s, found);
 }
 
 /* Searches for a CloudEvent's id.  In binary mode it is a user property, and in

@@ -159,8 +159,7 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
         out->is_over_budget = postbag__col_i64(&s, 2) != 0;
         (void)postbag__col_copy(&s, 3, out->payload, SHA256_BYTES);
     }
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&s, found);
 }
 
 /* Looks up the echo that was recorded for the command `arrival`, if there is one.

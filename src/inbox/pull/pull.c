@@ -352,11 +352,8 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
         " WHERE arrival = ?1 AND state = 'due'",
         SQL_INT(arrival), SQL_TO(&attempts));
 
-    if (found == 0)
-        return postbag__fail(
-            &w->db.fault, POSTBAG_ENOTFOUND, "the command is not due");
-    if (found < 0)
-        return found;
+    if (found != 1)
+        return postbag__sql_require(&w->db, found, "the command is not due");
     attempts++;
     rewind_marks(w, arrival);
     *is_dead = how->for_good || attempts >= how->max_attempts;
