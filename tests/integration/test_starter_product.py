@@ -43,6 +43,10 @@ UPDATE = (
         while (strcmp(cmd->name, "hang") == 0 && write(2, "hangs\\n", 6))
             pause();
         """),
+    ("hardware.c", "return 21.5;", """
+        while (access("stuck", F_OK) == 0 && write(2, "stuck\\n", 6))
+            sleep(1);
+        """),
     # A transfer on this bus lasts while the file `busy` exists.
     ("hardware.c", "#include <time.h>", "#include <unistd.h>\n"),
     ("hardware.c", "double level = is_filling", """
@@ -265,6 +269,15 @@ class Product(WithUpdate):
         self.assertEqual(firmware.popen.wait(rig.WAIT_S), -signal.SIGABRT)
         self.start(self.update)
         self.assertEqual(self.wait_answer(topic), "recovered")
+        self.systemd.wait_feeds(1)
+
+    def test_hung_sensor_stops_the_feeding(self):
+        stuck = Path(self.folder, "stuck")
+        stuck.touch()
+        self.configure(rig.nowhere())
+        self.start(self.update).wait_err("stuck", 3)
+        self.assertEqual(self.systemd.feeds(), 0)
+        stuck.unlink()
         self.systemd.wait_feeds(1)
 
     def test_watchdog_is_fed_in_an_outage_without_a_write(self):

@@ -23,6 +23,7 @@ static struct sampler {
     pthread_t thread;
     struct postbag_app *app;
     const struct sensor *sensor;
+    atomic_int has_measured;
 } samplers[SENSORS];
 static int started;
 static atomic_int must_stop;
@@ -39,13 +40,14 @@ static int is_due(struct postbag_writer *w, time_t recorded_at)
  * room for readings.  What fails is tried again with the next measurement. */
 static void *sample(void *ctx)
 {
-    const struct sampler *s = ctx;
+    struct sampler *s = ctx;
     struct postbag_writer *w = s->app->writer;
     time_t recorded_at = -1;
 
     while (!must_stop) {
         double value = s->sensor->measure();
 
+        s->has_measured = 1;
         (void)sensor_check_alarm(w, s->app->device, s->sensor, value);
         if ((recorded_at < 0 || is_due(w, recorded_at)) &&
             sensor_record(w, s->app->device, s->sensor, value) == 0)
@@ -69,6 +71,16 @@ int sampling_start(struct postbag_app *app)
         }
     }
     return 0;
+}
+
+int sampling_has_progressed(void)
+{
+    for (int i = 0; i < started; i++)
+        if (!samplers[i].has_measured)
+            return 0;
+    for (int i = 0; i < started; i++)
+        samplers[i].has_measured = 0;
+    return 1;
 }
 
 void sampling_stop(void)

@@ -9,6 +9,9 @@
 /* Returns 0 on success.  Call sampling_stop() also after a failure. */
 int sampling_start(struct postbag_app *app);
 
+/* Returns 1 if every sensor has measured, even NAN, since this last returned 1. */
+int sampling_has_progressed(void);
+
 /* Returns when all threads have ended. */
 void sampling_stop(void);
 

@@ -11,7 +11,8 @@
  * After a failed update, the previous firmware runs on the new tables.  So add only
  * tables, plain indexes, and columns that have a default or allow NULL.  In your
  * SQL, name the columns, and use ON CONFLICT instead of REPLACE.  REPLACE resets the
- * other columns, and both it and DROP TABLE set off ON DELETE CASCADE. */
+ * other columns, and both it and DROP TABLE set off ON DELETE CASCADE.
+ * A new foreign key needs ON DELETE, or the previous firmware cannot delete. */
 static const char *const migrations[] = {
     /* 1: The tables hold only the present state, so they do not grow. */
     ("CREATE TABLE IF NOT EXISTS reading(sensor TEXT PRIMARY KEY, value REAL)"
