@@ -379,6 +379,8 @@ static struct outcome call_handler(struct handling *h,
         postbag__printable(o.why.text, sizeof(o.why.text), o.rejection.reason);
     } else if (o.is != POSTBAG_DONE && fault->code != POSTBAG_OK) {
         o.why = *fault;
+    } else if (o.is == POSTBAG_RETRY && postbag__db_last(&h->db) < 0) {
+        o.why = h->db.fault;
     } else if (o.is != POSTBAG_DONE) {
         (void)postbag__fail(&o.why, POSTBAG_OK, "%s",
             o.is == POSTBAG_REJECT ? "the handler rejected the command"

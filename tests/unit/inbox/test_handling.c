@@ -103,6 +103,16 @@ CASE(test_handler_that_asks_for_a_retry_is_rolled_back_and_runs_again_later)
         2);
 }
 
+CASE(test_retried_command_has_the_error_of_the_handlers_last_statement)
+{
+    script.outcome = POSTBAG_RETRY;
+    script.sql = "INSERT INTO app VALUES (NULL)";
+    world_deliver(w, "1", NULL);
+    assert_int_equal(world_run_one(w), 1);
+    expect_error(w, "NOT NULL constraint failed: app.n");
+    assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
+}
+
 CASE(test_retried_command_is_dead_after_max_attempts)
 {
     script.outcome = POSTBAG_RETRY;
