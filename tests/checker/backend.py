@@ -116,6 +116,10 @@ class Backend:
     def kill(self):
         self.process.kill()
 
+    def reported_losses(self):
+        """The gateways that have the problem lost_confirmed."""
+        return []
+
     def commits(self):
         """Maps (source, id) to a Commit, for each message that the consumer
         has stored so far."""
@@ -157,3 +161,7 @@ class Worker(Backend):
             f"mqtt://127.0.0.1:{port}", "--name", CLIENT_ID, "--db", path,
             "--topics", "{gateway}/#"], {"PYTHONPATH": PACKAGE})
         self._open(path, "postbag_message")
+
+    def reported_losses(self):
+        return [name for name, in self.db.execute(
+            "SELECT gateway FROM postbag_gap WHERE lost")]

@@ -122,7 +122,13 @@ class Episode:
         for relay in world.relays:
             relay.proxy.raise_failure()
 
+    def _judge_server(self):
+        if names := self.world.consumer.reported_losses():
+            self._record([Violation(
+                5, "lost_confirmed, but the server was not restored", names)])
+
     def _judge_now(self, reported):
+        self._judge_server()
         for relay in self.world.relays:
             view = self._view(relay, reported)
             for rule in model.AT_ANY_TIME:
@@ -253,6 +259,7 @@ class Episode:
 
     def _judge_end(self):
         world = self.world
+        self._judge_server()
         self._record(model.wrong_limit(world.puts, world.has_small_disk))
         self._record(model.answered_twice(
             set(world.commanded) - world.excused,

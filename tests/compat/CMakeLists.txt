@@ -67,7 +67,8 @@ if(NOT POSTBAG_SANITIZE)
   # compat_backend leaves these classes out, to keep CI short.
   compat_test_of(backend backend_postgresql Postgresql040 Postgresql050
     Postgresql060 Postgresql070)
-  postbag_label(prove compat_backend_postgresql)
+  compat_test(backend_restores)
+  postbag_label(prove compat_backend_postgresql compat_backend_restores)
   compat_test(layout)
   if(POSTBAG_INSTALL)
     compat_test(starter)

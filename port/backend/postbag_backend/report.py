@@ -11,7 +11,7 @@ from typing import Any
 
 from .db.database import Database
 from .model import DEFAULT_CONSUMER
-from .store import dead, overview
+from .store import dead, losses, overview
 from .store.overview import Record
 
 FLEET = (*overview.COLUMNS, "reported_ms", "message_ms")
@@ -37,6 +37,22 @@ def differing_settings(records: list[Record]) -> list[str]:
             f" {_cell('since_ms', each['settings_differ_ms'])}:"
             f" {each['settings_cause']}: {each['settings_reason']}\n"
             for each in records if each["settings_cause"]]
+
+
+def loss(lost: losses.Loss) -> str:
+    """A loss with its period, as a clause."""
+    start = f" from {date(lost.since_ms)}" if lost.since_ms else ""
+    return (f"the database {'lacks' if lost.is_certain else 'may lack'}"
+            f" messages delivered{start} until {date(lost.until_ms)}"
+            + ", which are lost for good" * lost.is_final)
+
+
+def lost_periods(db: Database, records: list[Record]) -> list[str]:
+    """One line for each loss of these gateways."""
+    names = {each["gateway"] for each in records}
+    with db.transaction(write=False):
+        return [f"{safe(each.gateway)}: {loss(each)}\n"
+                for each in losses.read(db) if each.gateway in names]
 
 
 def dead_letters(db: Database, limit: int,

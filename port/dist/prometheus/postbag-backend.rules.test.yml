@@ -108,6 +108,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'postbag_backend_fleet_may_lack{job="bad",instance="a"}'
+        values: 3x60
+      - series: 'postbag_backend_fleet_may_lack{job="good",instance="a"}'
+        values: 0x54 1x5
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: PostbagBackendMayLackMessages
+        exp_alerts:
+          - exp_labels: {job: bad, severity: warning}
+            exp_annotations:
+              summary: The database may lack messages, if it was restored
+
+  - interval: 1m
+    input_series:
       - series: 'postbag_backend_fleet_dead_letters{job="bad",instance="a"}'
         values: 1x60
       - series: 'postbag_backend_fleet_dead_letters{job="bad",instance="b"}'

@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: The database lacks messages that it has confirmed
 
+      - alert: PostbagBackendMayLackMessages
+        expr: max without (instance) (postbag_backend_fleet_may_lack) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The database may lack messages, if it was restored
+
       - alert: PostbagBackendDeadLetters
         expr: max without (instance) (postbag_backend_fleet_dead_letters) > 0
         for: 5m

@@ -70,6 +70,7 @@ class Network(faultproxy.Proxy):
     def __init__(self, broker, round_trip_ms):
         self.broker = broker
         self.sent, self.received = collections.Counter(), collections.Counter()
+        self.readings = collections.Counter()  # sent, by gateway
         self.bytes = 0
         super().__init__(broker.port,
                          faultproxy.Faults(delay_ms=round_trip_ms / 2))
@@ -83,7 +84,9 @@ class Network(faultproxy.Proxy):
     def _count(self, counter, first, body):
         self.bytes += 1 + len(mqttwire.varint(len(body))) + len(body)
         if first >> 4 == mqttwire.PUBLISH:
-            counter[mqttwire.Reader(body).text().split("/")[2]] += 1
+            _, gateway, kind, *_ = mqttwire.Reader(body).text().split("/")
+            counter[kind] += 1
+            self.readings[gateway] += kind == "data"
 
     def fail(self):
         self.to_port = rig.refusing_port()
@@ -92,6 +95,7 @@ class Network(faultproxy.Proxy):
     def recover(self):
         """Also starts the counts again."""
         self.sent.clear()
+        self.readings.clear()
         self.received.clear()
         self.bytes = 0
         self.to_port = self.broker.port

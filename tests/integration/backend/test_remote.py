@@ -42,14 +42,14 @@ class Terminal(io.StringIO):
         return True
 
 
-class Rules:
+class Verbs:
+    """An empty database, and ways to use it."""
+
     def setUp(self):
         self.place = self.new_database()
         self.db = self.enterContext(
             contextlib.closing(verbs.open_database(self.place, True)))
         schema.create(self.db)
-        self.receive(health(), message(5), health(gateway="b"),
-                     message(5, gateway="b"))
 
     def sql(self, text, *values):
         with self.db.transaction():
@@ -99,6 +99,13 @@ class Rules:
     def problems(self):
         return {each["gateway"]: each["problems"]
                 for each in report.fleet(self.db, 99)}
+
+
+class Rules(Verbs):
+    def setUp(self):
+        super().setUp()
+        self.receive(health(), message(5), health(gateway="b"),
+                     message(5, gateway="b"))
 
     def test_requests_have_their_own_topics_and_do_not_block_each_other(self):
         self.ask("resend", "a", "--since=1970-01-02T01:00+01:00")
@@ -162,37 +169,22 @@ class Rules:
         self.ask("resend", "a")
         self.assertEqual([each.payload for each in self.due()], [b"{}"] * 2)
 
-    def test_answered_resend_clears_the_loss_despite_its_own_gaps(self):
-        self.receive(question([5, 5], floor=4))
-        self.receive(message(9), question([9, 9], floor=8))
-        for given, problems in ({"error": "no"}, ["lost_confirmed"]), (
-                RESENT, []):
-            self.ask("resend", "a")
-            self.answer(*self.due(), given)
-            self.assertEqual(self.problems()["a"], problems)
-        self.receive(message(12), question([12, 12], floor=11))
-        self.assertEqual(self.problems()["a"], [])
-        self.sql("UPDATE postbag_request SET settled_ms = 0")
-        self.receive(message(15), question([15, 15], floor=14))
-        self.receive(reply(self.sql("SELECT id FROM postbag_request WHERE"
-                                    " state = 'answered'")[0],
-                           json.dumps(RESENT).encode()))
-        self.assertEqual(self.problems()["a"], ["lost_confirmed"])
-
     def rows_of_b(self):
         return [self.sql(f"SELECT * FROM postbag_{rows} ORDER BY 1")
                 for rows in ("gateway WHERE name = 'b'", *(
                     f"{table} WHERE gateway = 'b'"
-                    for table in ("command", "request", "gap", "message")), *(
+                    for table in ("command", "request", "gap", "message",
+                                  "mark", "loss", "missing")), *(
                     f"{table} WHERE gateway IN (SELECT number FROM"
                     " postbag_gateway WHERE name = 'b')"
-                    for table in ("id", "sequence", "floor")))]
+                    for table in ("id", "sequence")))]
 
     def test_verbs_and_answers_of_one_gateway_leave_another_alone(self):
         for name in "ab":
             self.receive(question([5, 5], floor=4, gateway=name))
             self.receive(message(9, gateway=name),
-                         question([9, 9], floor=8, gateway=name))
+                         question([9, 9], floor=8, gateway=name),
+                         health(gateway=name, delivered=9))
             self.call("send", name, "dose", "--id", name)
             self.due(commands.QUEUE)
             self.call("cancel", name, name)
@@ -209,7 +201,7 @@ class Rules:
             self.answer(*self.due(), given)
             self.assertEqual(self.rows_of_b(), before, line)
         for line in ("cancel a --name=dose", "cancel a --all --delete",
-                     "forget a"):
+                     "recover --dismiss=a", "forget a"):
             self.call(*line.split())
             self.assertEqual(self.rows_of_b(), before, line)
         self.assertIn("lost_confirmed", self.problems()["b"])

@@ -321,7 +321,7 @@ class Rules(Tables):
         running = self.intake()
         for floor in 1, 5:
             running.commit(wire.decode(Topics(), question(floor=floor)))
-        self.assertEqual(self.sql("SELECT lost FROM postbag_gap"), [False])
+        self.assertEqual(self.count("gap") + self.count("loss"), 0)
 
         # Simulate a rolling upgrade from 0.4.0. A second worker starts after
         # the gateway has sent its first `floor`, the seq up to which it needs
@@ -331,7 +331,7 @@ class Rules(Tables):
         self.receive(*(message(n, gateway="b") for n in (1, 2, 4)),
                      question(gateway="b", floor=1))
         self.receive(question(gateway="b", floor=4))
-        self.assertEqual(self.sql("SELECT lost FROM postbag_gap"), [False] * 2)
+        self.assertEqual(self.count("gap"), 0)
 
     def test_any_exception_of_a_handler_makes_a_dead_letter(self):
         faults = asyncio.CancelledError, GeneratorExit, BaseException
@@ -697,7 +697,9 @@ class Rules(Tables):
                         *traffic("skips", 1), *traffic("skips", 4)):
             running.commit(wire.decode(Topics(), publish))
         self.receive(*traffic("lost", 9), *traffic("whole", 1, 7, 8),
-                     *traffic("skips", 9))
+                     *traffic("skips", 9), *(
+                         health(gateway=name, delivered=9)
+                         for name in ("lost", "whole", "skips")))
         self.assertEqual([row["gateway"] for row in report.fleet(self.db, 9)
                           if "lost_confirmed" in row["problems"]], ["lost"])
 

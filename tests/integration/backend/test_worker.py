@@ -273,7 +273,8 @@ class Long(workers.Case):
                                " VALUES ('gw/a/data', ?)", [[b"x"]] * count)
 
         worker = self.worker(url="backend.db")
-        self.relay("a", self.mosquitto.uri(), [b"x"] * 5, RECEIPTS)
+        self.relay("a", self.mosquitto.uri(), [b"x"] * 5,
+                   RECEIPTS + "\nhealth_interval_s = 5")
         self.wait_confirmed(5)
         self.call("backend.db", ".backup old.db", program=["sqlite3"])
         put(5)

@@ -208,7 +208,7 @@ class Fleet(harness.CliTest):
         self.put("b", "ab")
         self.assert_truncated_dump_leaves_the_database("ab")
         self.lose_the_server()
-        self.follow_up_to("**Resend")
+        self.follow_up_to("**Run `recover`")
         self.wait_for_readings("a")
         self.follow_up_to("## Revoke")
         self.wait_for_readings("ab")

@@ -166,6 +166,8 @@ def parse() -> Namespace:
     _send(verb("send", "Queue a command for a gateway or the fleet."))
     _listing(verb("commands", "List the commands, the newest first."))
     _cancel(verb("cancel", "Stop sending commands and requests that wait."))
+    _recover(verb("recover", "After a restore or failover, get back what"
+                  " followed the backup."))
     _requests(verb)
     _setting(verb("set", "Set a value for a gateway or the fleet.")
              ).add_argument("value", help="JSON, such as 60, true or"
@@ -348,6 +350,17 @@ def _cancel(parser: ArgumentParser) -> None:
     add("--all", action="store_true", help="instead of an id, all that wait")
     add("--delete", action="store_true", help="also delete those in the state"
         " unknown, which ends the warning unknown_commands")
+
+
+def _recover(parser: ArgumentParser) -> None:
+    parser.epilog = ("Exit codes: 0 all is back, 3 messages are lost or a"
+                     " gateway has refused, 6 still waiting.")
+    add = parser.add_argument
+    add("--timeout", type=duration, metavar="TIME", help="wait at most this"
+        f" long; the workers go on (default: {DEFAULT_WAIT_S}s)")
+    add("--wait", action="store_true", help="wait without a time limit")
+    add("--dismiss", metavar="GATEWAY", help="only end the problems"
+        " lost_confirmed and may_lack of this gateway, or of '*'")
 
 
 def _requests(verb: Callable[[str, str], ArgumentParser]) -> None:

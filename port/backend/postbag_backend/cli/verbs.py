@@ -38,6 +38,7 @@ from ..worker.loop import Worker
 from ..worker.observer import InUse
 from ..worker.writer import Writer
 from . import arguments, commands, messages, remote
+from .recover import recover
 from .send import send
 
 GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
@@ -68,7 +69,7 @@ def main() -> int:
              "retire": _retire, "push": _push, "set": settings.set_value,
              "unset": settings.unset_value, "settings": _settings,
              "commands": commands.show, "requests": commands.show,
-             "cancel": commands.cancel,
+             "cancel": commands.cancel, "recover": recover,
              **dict.fromkeys(remote.VERBS, remote.request)}
     creates = args.verb in ("init", "run", "push")
     try:
@@ -258,6 +259,7 @@ def _status(db: Database, args: Namespace) -> int:
             if fleet and sys.stdout.isatty():
                 print(report.LEGEND)
             sys.stdout.writelines(report.differing_settings(fleet))
+            sys.stdout.writelines(report.lost_periods(db, fleet))
     if push:
         print(state.summary(push),
               file=sys.stderr if args.output == "json" else sys.stdout)

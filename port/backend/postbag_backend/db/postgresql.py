@@ -216,7 +216,7 @@ class Postgresql(Database):
         self._connect()
         with self.translate_errors():
             cursor = self._cursor().execute(
-                "SET LOCAL lock_timeout = 2000;" + sql, prepare=False)
+                _expand("SET LOCAL lock_timeout = 2000;" + sql), prepare=False)
             cursor.nextset()
             return cursor.fetchall()[0]
 

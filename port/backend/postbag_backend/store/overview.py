@@ -3,6 +3,7 @@
 from typing import Any
 
 from ..db.database import Database
+from .losses import MAY_LACK
 
 Record = dict[str, Any]
 
@@ -41,7 +42,7 @@ WORST_FIRST = ("by_severity DESC, by_online, by_backlog DESC,"
 
 def source(db: Database) -> str:
     """A subquery for the gateways, with `health`, COLUMNS and SETTINGS. Older
-    workers share the views, so settings and silence are added here."""
+    workers share the views, so the newer problems are added here."""
     if not db.has_table("postbag_setting"):
         view = ("postbag_judged" if db.has_table("postbag_judged")
                 else "postbag_fleet")  # in a database of release 0.4.0
@@ -53,17 +54,24 @@ def source(db: Database) -> str:
         silent = "a.gateway IS NOT NULL"
         activity = ("LEFT JOIN postbag_activity AS a"
                     " ON a.gateway = j.gateway AND no_messages")
+    lacks, lacking = "false", ""
+    if db.has_table("postbag_loss") and db.run(
+            "SELECT 1 FROM postbag_loss LIMIT 1"):
+        lacks = "l.gateway IS NOT NULL"
+        lacking = f"LEFT JOIN ({MAY_LACK}) AS l ON l.gateway = j.gateway"
     return f"""(SELECT j.gateway, online, contact_ms, backlog,
       waiting_commands, unknown_commands, dead_letters, health,
-      CASE WHEN severity = 0 AND (differs_ms IS NOT NULL OR {silent}) THEN 1
-        ELSE severity END AS severity,
+      CASE WHEN severity = 0 AND (differs_ms IS NOT NULL OR {silent}
+        OR {lacks}) THEN 1 ELSE severity END AS severity,
       CASE WHEN differs_ms IS NULL THEN problems
         ELSE problems || ' settings_differ' END ||
+      CASE WHEN {lacks} THEN ' may_lack' ELSE '' END ||
       CASE WHEN {silent} THEN ' no_messages' ELSE '' END AS problems,
       differs_ms AS settings_differ_ms, cause AS settings_cause,
       reason AS settings_reason
     FROM postbag_judged AS j LEFT JOIN postbag_setting_state AS s
-      ON s.gateway = j.gateway AND differs_ms IS NOT NULL {activity})"""
+      ON s.gateway = j.gateway AND differs_ms IS NOT NULL
+    {activity} {lacking})"""
 
 
 def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",

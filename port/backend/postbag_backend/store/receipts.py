@@ -3,15 +3,15 @@
 import hashlib
 import json
 import re
-from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from ..db.database import Database
 from ..model import Message, Publish, Question, Range
-from . import floors, ids
+from . import ids, marks
 from .gateways import Known
+from .ranges import common, merge
 
 # Other senders may use this attribute in another format.
 SEQUENCE = re.compile(r"([0-9a-f]{32})-([0-9]{20})")
@@ -33,7 +33,7 @@ class Asked:
     @property
     def has_gaps(self) -> bool:
         """Whether some of the numbers are missing."""
-        return self.have != _merge(self.question.ask)
+        return self.have != merge(self.question.ask)
 
     def stream(self, consumer: str) -> Stream:
         """The key of the question's stream for this consumer."""
@@ -53,33 +53,42 @@ def note(db: Database, known: Known, messages: Iterable[Message],
     db.insert("postbag_sequence", "gateway, day, stream, low, high", [
         (*known[gateway], _stream_key(source, stream, consumer), low, high)
         for (gateway, source, stream), ranges in streams.items()
-        for low, high in _merge(ranges)])
+        for low, high in merge(ranges)])
 
 
 def look_up(db: Database, known: Known,
             questions: list[tuple[Message, Question]], consumer: str,
-            last_break: floors.Break | None) -> list[Asked]:
-    """Finds what this consumer has, and deletes it up to each floor."""
+            break_ms: int | None) -> list[Asked]:
+    """Finds what this consumer has, and deletes it up to each floor. With
+    the time of the worker's last break, it also looks for losses."""
     asked = [Asked(message, known[message.gateway][0], question, [])
              for message, question in questions]
     streams = [each.stream(consumer) for each in asked]
     stored = _stored(db, streams)
     highest: dict[Stream, int] = {}
     for each, stream in zip(asked, streams):
-        each.have = _common(stored[stream], _merge(each.question.ask))
+        each.have = common(stored[stream], merge(each.question.ask))
         highest[stream] = max(highest.get(stream, 0), each.question.floor)
+    if break_ms is not None:
+        _find_losses(db, asked, streams, stored, break_ms)
     db.run("DELETE FROM postbag_sequence WHERE {row_id} IN (SELECT s.{row_id}"
            f" FROM {STREAMS} AND high <= CAST(value->>2 AS bigint))",
            json.dumps([(*stream, floor) for stream, floor in highest.items()]))
-    if last_break:
-        before = floors.advance(db, consumer, highest)
-        names = {each.gateway: each.message.gateway for each in asked}
-        for stream, floor in highest.items():
-            if missing := floors.first_missing(
-                    stored[stream], before.get(stream, 0), floor):
-                floors.note_gap(db, last_break, names[stream[0]], stream[0],
-                                missing)
     return asked
+
+
+def _find_losses(db: Database, asked: list[Asked], streams: list[Stream],
+                 stored: dict[Stream, list[Range]], break_ms: int) -> None:
+    gateways = marks.load(db, {each.message.gateway for each in asked})
+    for each, stream in zip(asked, streams):
+        if not (gateway := gateways.get(each.gateway)):  # just forgotten
+            continue
+        numbers = stored[stream]
+        for key in gateway.earlier_streams(each.question) - {stream[1]}:
+            earlier = each.gateway, key
+            numbers = merge(numbers + _stored(db, [earlier])[earlier])
+        marks.check(db, gateway, each.question, stream[1], numbers, break_ms)
+    marks.save(db, gateways)
 
 
 def refresh(db: Database, asked: list[Asked], consumer: str) -> list[Asked]:
@@ -87,7 +96,7 @@ def refresh(db: Database, asked: list[Asked], consumer: str) -> list[Asked]:
     streams = [each.stream(consumer) for each in asked]
     stored = _stored(db, streams)
     return [
-        replace(each, have=_common(stored[stream], _merge(each.question.ask)))
+        replace(each, have=common(stored[stream], merge(each.question.ask)))
         for each, stream in zip(asked, streams)]
 
 
@@ -102,7 +111,7 @@ def agree(db: Database, asked: list[Asked], others: list[str]) -> list[Asked]:
     for each in asked:
         have = each.have
         for other in others:
-            have = _common(have, stored[each.stream(other)])
+            have = common(have, stored[each.stream(other)])
         if have == each.have or each.has_gaps:
             agreed.append(replace(each, have=have))
     return agreed
@@ -123,32 +132,10 @@ def _stored(db: Database, streams: list[Stream]) -> dict[Stream, list[Range]]:
             f"SELECT gateway, stream, low, high FROM {STREAMS}",
             json.dumps(list(found))):
         found[gateway, stream].append((low, high))
-    return {stream: _merge(ranges) for stream, ranges in found.items()}
-
-
-def _common(ranges: list[Range], others: list[Range]) -> list[Range]:
-    """The numbers that are in both lists, which `_merge` has made."""
-    common = []
-    for first, last in others:
-        index = bisect_left(ranges, first, key=lambda each: each[1])
-        while index < len(ranges) and ranges[index][0] <= last:
-            low, high = ranges[index]
-            common.append((max(low, first), min(high, last)))
-            index += 1
-    return common
+    return {stream: merge(ranges) for stream, ranges in found.items()}
 
 
 def _stream_key(source: str, stream: str, consumer: str) -> int:
     name = f"{source}\0{stream}{ids.scope(consumer)}"
     digest = hashlib.sha256(name.encode()).digest()
     return int.from_bytes(digest[:8], "big", signed=True)
-
-
-def _merge(ranges: Iterable[Range]) -> list[Range]:
-    merged: list[Range] = []
-    for low, high in sorted(ranges):
-        if merged and low <= merged[-1][1] + 1:
-            merged[-1] = merged[-1][0], max(merged[-1][1], high)
-        else:
-            merged.append((low, high))
-    return merged

@@ -5,22 +5,23 @@ from collections.abc import Iterable
 from ..db.database import Database
 from ..model import DEFAULT_CONSUMER, Arrival, Message, printable
 from ..protocol import control, remote
-from . import commands, gateways, ids
+from . import commands, gateways, ids, marks, receipts, recovery
 
 
 def note_replies(db: Database, arrivals: Iterable[Arrival]) -> None:
     """Call this with the gateways' rows locked, so that no other worker
     records a gap meanwhile. A repeated reply changes nothing."""
     for reply in (each.message for each in arrivals if each.answers_request):
-        for number, name in db.run(
-                "SELECT number, name FROM postbag_request WHERE id = ?"
-                " AND gateway = ? AND reply IS NULL",
+        for number, name, payload in db.run(
+                "SELECT number, name, payload FROM postbag_request"
+                " WHERE id = ? AND gateway = ? AND reply IS NULL",
                 db.storable(reply.attributes["causationid"]),
                 db.storable(reply.gateway)):
-            _settle(db, number, name, reply)
+            if _settle(db, number, name, reply) == "answered":
+                _note_answer(db, name, payload, reply)
 
 
-def _settle(db: Database, number: int, name: str, reply: Message) -> None:
+def _settle(db: Database, number: int, name: str, reply: Message) -> str:
     state, detail = commands.outcome(db, reply)
     purged_before_ms = None
     if state == "answered":
@@ -31,9 +32,19 @@ def _settle(db: Database, number: int, name: str, reply: Message) -> None:
            " purged_before_ms = ?, settled_ms = {now} WHERE number = ?",
            state, detail, reply.payload[:control.MAX_BYTES], purged_before_ms,
            number)
-    if (name, state) == ("resend", "answered"):
-        db.run("DELETE FROM postbag_gap WHERE gateway = ? AND lost",
-               db.storable(reply.gateway))
+    return state
+
+
+def _note_answer(db: Database, name: str, payload: bytes,
+                 reply: Message) -> None:
+    gateway = db.storable(reply.gateway)
+    if name == "resend":
+        recovery.note_resend(db, gateway, reply.attributes["causationid"],
+                             control.members(payload).get("since_ms", 0))
+    parts = receipts.SEQUENCE.fullmatch(reply.attributes.get("sequence", ""))
+    if parts and int(parts[2]) <= control.MAX_INTEGER:
+        recovery.note_reply(db, gateway, parts[1][:marks.OUTBOX_DIGITS],
+                            int(parts[2]))
 
 
 def _claim_ids(db: Database, sent: list[Message]) -> None:

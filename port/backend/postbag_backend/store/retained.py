@@ -5,14 +5,11 @@ A broker that has crashed publishes no wills, and may retain an older report
 than the stored one. So a retained report counts only if it is new to the
 database, and only as a sign of life at its own time.
 """
-from typing import Any
-
 from ..db.database import Database, json_array
-from ..model import Arrival, Health, Message
-from ..protocol import control
+from ..model import Arrival, Health
+from ..protocol import control, totals
 from .gateways import MISSED_REPORTS
 
-CLOCK_SET_MS = 1704067200000  # A gateway takes an earlier time as unset.
 SILENCE_MS = 900_000  # postbag_presence allows this without an interval.
 
 
@@ -45,7 +42,7 @@ def note_times(db: Database, arrivals: list[Arrival]) -> None:
         if report["state"] != "online":
             continue
         now_ms = db.now_ms()
-        time_ms = min(_time_ms(report) or now_ms, now_ms)
+        time_ms = min(totals.time_ms(report) or now_ms, now_ms)
         for number, in db.run(
                 "UPDATE postbag_gateway SET contact_ms = CASE WHEN contact_ms"
                 " > ? THEN contact_ms ELSE ? END WHERE name = ?"
@@ -68,16 +65,9 @@ def _is_news(arrival: Arrival, stored: str | None, forgotten_ms: int,
         return stored is not None
     report = control.members(arrival.message.payload)
     before = control.members((stored or "").encode())
-    time_ms = _time_ms(report)
-    if report == before or time_ms < max(_time_ms(before), forgotten_ms):
+    time_ms = totals.time_ms(report)
+    if report == before or time_ms < max(totals.time_ms(before), forgotten_ms):
         return False
     # Without a clock, the age is unknown. Such a report is believed once.
     return not time_ms or now_ms < time_ms + (
         MISSED_REPORTS * 1000 * health.interval_s or SILENCE_MS)
-
-
-def _time_ms(report: dict[str, Any]) -> int:
-    """When the gateway wrote the report, or 0 if its clock was unset."""
-    time = Message("", "", {"time": str(report.get("time"))}, b"").time
-    time_ms = int(time.timestamp() * 1000) if time else 0
-    return time_ms if time_ms >= CLOCK_SET_MS else 0

@@ -4,9 +4,9 @@ from typing import Any
 
 from ..db.database import Database
 from ..protocol import control
-from ..report import span
+from ..report import loss, span
 from ..settings import verbs as settings
-from ..store import message_index, messages
+from ..store import losses, message_index, messages
 from ..store.overview import Record
 from . import queries
 from .layout import (badge, document, error_text, foreign, notice, section,
@@ -35,6 +35,8 @@ def render(db: Database, query: Query) -> Response:
         commands = queries.commands(db, name)
         dead = queries.dead_letters(db, name)
         row["message_ms"] = messages.last_ms(db, name)
+        row["losses"] = [each for each in losses.read(db)
+                         if each.gateway == name]
         stored = _messages(db, name, now_ms)
     health = control.members((row["health"] or "").encode())
     return document(
@@ -79,6 +81,8 @@ def _problems(row: Record, health: dict[str, Any], now_ms: int) -> Html:
               for name in row["problems"].split()}
     topic = _reported_text(health, "refused_topic")
     details = {"refused": topic and tag("div", "Most refused topic: ", topic)}
+    details["lost_confirmed"] = details["may_lack"] = join(*(
+        tag("div", f"Period: {loss(each)}.") for each in row["losses"]))
     return section(
         "Problems", None,
         ("Problem", "State:state", "Meaning:wide", "Remedy:wide"),

@@ -9,7 +9,7 @@ from ..counters import DELAY_BOUNDS_S, Counters
 from ..db.database import Database
 from ..protocol.settings_document import COMMAND_KEY
 from ..push import state as push_state
-from ..store import behind, consumers, overview
+from ..store import behind, consumers, losses, overview
 from ..store.overview import Record
 
 Sample = tuple[str, float]  # what follows the metric's name, and the value
@@ -120,11 +120,15 @@ def _back_end(db: Database) -> Iterable[str]:
             " WHERE state = 'waiting' AND coalesce(key, '') <> ?", COMMAND_KEY)
         lost = db.has_table("postbag_gap") and db.run(
             "SELECT count(*) FROM postbag_gap WHERE lost")[0][0]
+        may_lack = db.has_table("postbag_loss") and db.run(
+            f"SELECT count(*) FROM ({losses.MAY_LACK}) AS l")[0][0]
         has_rival = bool(workers) and consumers.has_rival(db)
         overloaded = behind.overloaded(db)
     return (
         gauge("fleet_lost_confirmed", "Gateways whose confirmed messages the"
-              " database may have lost.", lost),
+              " database has lost.", lost),
+        gauge("fleet_may_lack", "Gateways whose messages the database may"
+              " lack.", may_lack),
         gauge("oldest_command_age_seconds", "The age of the oldest waiting"
               " command, or 0.", max(age_ms or 0, 0) / 1000),
         gauge("foreign_answers", "1 if another back end answers receipt"

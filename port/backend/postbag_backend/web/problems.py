@@ -40,9 +40,15 @@ PROBLEMS = {
         "Nothing is needed, because they are retried. If this lasts, read"
         " the worker's log."),
     "lost_confirmed": (
-        "The database may have lost messages that it confirmed.",
-        "Run `postbag-backend resend NAME` soon, while it still keeps them."
-        " After a restore, run `postbag-backend resend '*'`."),
+        "The database has lost messages that it confirmed.",
+        "Run `postbag-backend recover` soon, while it still keeps them. If"
+        " they are lost for good, run `postbag-backend recover --dismiss"
+        " NAME`."),
+    "may_lack": (
+        "The database may lack messages that it no longer sends.",
+        "After a restore or failover, run `postbag-backend recover`."
+        " Otherwise, if its next health report does not end this, run"
+        " `postbag-backend recover --dismiss NAME`."),
     "settings_differ": (
         "Its settings differ from the server's.",
         "Wait if it is away. Otherwise compare them with `postbag-backend"

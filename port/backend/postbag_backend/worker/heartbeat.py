@@ -11,7 +11,7 @@ import time
 from .. import __version__
 from ..db.database import Database
 from ..model import Error, printable
-from ..store import behind, consumers
+from ..store import behind, breaks, consumers
 from .crashes import Crashes
 
 PERIOD_S = 5  # postbag_worker_state allows four periods
@@ -59,6 +59,7 @@ class Heartbeat:
         self._waiting: tuple[float, str] | None = None
         self._started = time.monotonic()
         self._due = 0.0
+        self._is_first = True
         self._lock = threading.Lock()
         self._colleagues: set[str | None] = {self.id}
         self._answerers: dict[str | None, str] = {}  # unknown, with a gateway
@@ -149,7 +150,9 @@ class Heartbeat:
             self.crashes.refresh(db, _age_ms(self._started))
             db.run(REMOVE_DEAD, self.consumer, _age_ms(self._started))
             if not self._observe:
+                breaks.note(db, self._is_first)
                 db.run(ANSWERING, self.consumer)
+        self._is_first = False
         self._due = time.monotonic() + PERIOD_S
 
     def _has_rival(self, db: Database) -> bool:

@@ -17,7 +17,7 @@ from ..protocol import topics, wire
 from ..push import state
 from ..settings import sync
 from ..store import (commands, consumers, dead, message_index, postponed,
-                     requests, schema)
+                     recovery, requests, schema)
 from ..store.retention import Retention
 from . import application, observer, prune, rescue
 from .backlog import Backlog
@@ -36,6 +36,7 @@ GROUP_PAUSE_S = 0.01
 PERIOD_S = 0.25
 PERIODIC_SHARE = 0.2  # of the worker's time, at most
 IDLE_SEARCH_SHARE = 0.05  # for a search of a queue that finds nothing due
+RECOVERY_S = 1
 TIDY_S = 3600
 MAX_OLD_FILTERS = 200  # that one connection tries to remove
 RETRY_S = 1
@@ -44,9 +45,9 @@ STABLE_S = 60  # a connection that lasts this long resets the delay
 LOG_AGAIN_S = 60
 READY_S = 20  # after the last periodic work
 # Whether there may be commands and requests to send, messages to retry, ids to
-# prune, and settings to compare. Each `min` uses an index, whatever the
-# statistics say.
-HAS_WORK = """SELECT
+# prune, settings to compare, and resends to follow. Each `min` uses an index,
+# whatever the statistics say.
+HAS_WORK = f"""SELECT
   (SELECT min(gateway) FROM postbag_command WHERE state = 'waiting')
     IS NOT NULL,
   (SELECT min(gateway) FROM postbag_request WHERE state = 'waiting')
@@ -56,7 +57,8 @@ HAS_WORK = """SELECT
     (SELECT min(number) FROM postbag_postponed)) IS NOT NULL,
   (SELECT min(number) FROM postbag_gateway WHERE pruned_day < day)
     IS NOT NULL,
-  (SELECT min(number) FROM postbag_setting_event) IS NOT NULL"""
+  (SELECT min(number) FROM postbag_setting_event) IS NOT NULL,
+  {recovery.HAS_WORK}"""
 log = logging.getLogger(__name__)
 
 
@@ -103,7 +105,7 @@ class Worker:
         self._arrived = 0
         self._failures = 0  # of connections, in a row
         self._blocked = False
-        self._tidy_at = 0.0
+        self._tidy_at = self._recover_at = 0.0
         self._search_at = {commands.QUEUE: 0.0, requests.QUEUE: 0.0}
         self._ready_until = 0.0
         self._logged = "", 0.0
@@ -399,9 +401,11 @@ class Worker:
                 self._note_setup(self.writer.topics.filter)
                 self.subscription.old_filter = None
             (has_commands, has_requests, has_retries, has_old_ids,
-             has_settings) = self.db.peek(HAS_WORK)
+             has_settings, has_recovery) = self.db.peek(HAS_WORK)
             self._ready_until = time.monotonic() + READY_S
             if not (self.writer.observe or self._link.has_unsent_commands):
+                if has_recovery:
+                    self._recover()
                 if has_commands:
                     self._send(commands.QUEUE)
                 if has_requests:
@@ -444,6 +448,13 @@ class Worker:
         else:
             spent = min(time.monotonic() - began, PERIOD_S)
             self._search_at[queue] = began + spent / IDLE_SEARCH_SHARE
+
+    def _recover(self) -> None:
+        if (began := time.monotonic()) >= self._recover_at:
+            recovery.step(self.db, may_ask=not self._load.is_overloaded)
+            spent = min(time.monotonic() - began, PERIOD_S)
+            self._recover_at = began + max(RECOVERY_S,
+                                           spent / IDLE_SEARCH_SHARE)
 
     def _retry(self, fetch: Callable[[Database, str], list[Arrival]]) -> None:
         end = time.monotonic() + GROUP_S

@@ -7,12 +7,15 @@ ids of a forgotten gateway age by the calendar.
 """
 from ..db.database import Database
 from ..settings import sync
+from ..store import breaks
 
 STEP_ROWS = 2000
 STEP_GATEWAYS = 20
 SEQUENCE_DAYS = 1  # forgetting these can only cause a resend
 BY_NUMBER = ("postbag_sequence", "postbag_report", "postbag_floor",
              "postbag_first_contact")
+BY_NAME = ("postbag_key", "postbag_gap", "postbag_loss", "postbag_missing",
+           "postbag_resend")
 
 
 def step(db: Database, keep_days: int) -> int:
@@ -64,6 +67,8 @@ def tidy(db: Database) -> None:
     """Deletes the rows that have lost their purpose."""
     with db.transaction():
         db.run("DELETE FROM postbag_attempt WHERE began_ms < {now} - 86400000")
+        db.run("DELETE FROM postbag_break WHERE noted_ms < {now} - ?",
+               breaks.WEEK_MS)
         for table in ("postbag_handler", "postbag_behind"):
             db.run(f"DELETE FROM {table}"
                    " WHERE worker NOT IN (SELECT id FROM postbag_worker)")
@@ -84,7 +89,7 @@ def forget(db: Database, name: str) -> bool:
         if db.has_table("postbag_forgotten"):
             db.run("INSERT INTO postbag_forgotten(gateway, name) VALUES (?, ?)"
                    " ON CONFLICT DO NOTHING", number, name)
-    for table in filter(db.has_table, ("postbag_key", "postbag_gap")):
+    for table in filter(db.has_table, BY_NAME):
         found += db.run(f"DELETE FROM {table} WHERE gateway = ? RETURNING 1",
                         name)
     if db.has_table("postbag_setting"):

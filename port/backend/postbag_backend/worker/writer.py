@@ -9,12 +9,13 @@ from typing import Any
 
 from .. import order
 from ..db.database import Database, Unavailable
-from ..model import (DEFAULT_CONSUMER, Arrival, Error, Handler, Message,
-                     Publish, Question)
+from ..model import (DEFAULT_CONSUMER, Arrival, Error, Handler, Health,
+                     Message, Publish, Question)
 from ..protocol import wire
 from ..protocol.topics import Topics
-from ..store import (commands, consumers, dead, floors, gateways, ids, keys,
-                     postponed, receipts, requests, retained, settings_events)
+from ..store import (breaks, commands, consumers, dead, gateways, ids, keys,
+                     losses, postponed, receipts, requests, retained,
+                     settings_events)
 from ..store.pauses import SLOW_S, Pauses
 from ..watchdog import Overdue, Watchdog
 from .withheld import Withheld
@@ -68,11 +69,12 @@ class Writer:
     # When the broker last had nothing for this worker.
     caught_up: float = field(default_factory=time.monotonic)
     _withheld: Withheld = field(default_factory=Withheld)
-    _break: floors.Break | None = None
+    _break_ms: int | None = None
+    _has_had_fault: bool = False
 
     def note_break(self) -> None:
         """The database may have been replaced by an older copy."""
-        self._break = None
+        self._break_ms, self._has_had_fault = None, True
 
     def write(self, group: list[Arrival], written: Written) -> None:
         """Writes at least the group's first arrival. The arrivals are all
@@ -119,8 +121,10 @@ class Writer:
 
     def _receive(self, group: list[Arrival], written: Written) -> int:
         db = self.db
-        self._break = last_break = self._break or floors.Break.now(
-            db, self.consumer)
+        if self._break_ms is None and not self.observe:
+            if self._has_had_fault:  # The heartbeat has noted the start.
+                breaks.note(db, is_certain=True)
+            self._break_ms = db.now_ms()
         known = gateways.register(db, {each.message.gateway for each in group})
         valid = _valid(group)
         new = ids.claim(db, known, valid, self.consumer)
@@ -147,10 +151,12 @@ class Writer:
         requests.note_replies(db, valid)
         gateways.note_health(db, known, group, self.worker,
                              LEAST_LAG_S + lag_s)
+        losses.judge(db, [db.storable(each.message.gateway) for each in group
+                          if isinstance(each.control, Health)])
         if questions := [(each.message, each.control) for each in group
                          if isinstance(each.control, Question)]:
             asked = receipts.look_up(db, known, questions, self.consumer,
-                                     None if self.observe else last_break)
+                                     self._break_ms)
             others = consumers.others(db, self.consumer)
             if all(others.values()) and not self.observe:
                 written.asked, written.others = asked, list(others)

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: MIT
+"""The verb `recover`: starts a recovery, and waits for its messages."""
+import contextlib
+import logging
+import math
+import time
+from argparse import Namespace
+from collections import Counter
+
+from .. import report
+from ..db.database import Database, Row, Unavailable
+from ..model import Error
+from ..protocol.settings_document import FLEET
+from ..protocol.topics import MAX_NAME_LENGTH
+from ..store import commands, consumers, losses, recovery, requests, schema
+from ..store.listing import Selection
+from . import queueing, remote
+
+PROGRESS_S = 2
+RULE = ("Handlers run again for the messages that return. A command that a"
+        " handler inserts runs twice, unless its id follows from its cause and"
+        " its gateway.")
+STATES = f"""
+SELECT g.name, CASE WHEN r.state = 'done' OR r.state = 'failed' THEN r.state
+  WHEN NOT online THEN 'away' ELSE coalesce(r.state, 'due') END, detail
+FROM postbag_presence AS g LEFT JOIN postbag_resend AS r ON r.gateway = g.name
+LEFT JOIN postbag_request ON id = request
+WHERE length(g.name) BETWEEN 1 AND {MAX_NAME_LENGTH} ORDER BY 1"""
+REPLACED = """
+SELECT gateway FROM postbag_mark GROUP BY gateway
+HAVING count(*) > 1 AND max(first_ms) > ? ORDER BY 1"""
+UNFINISHED = {"away": "is away, and resends when it returns",
+              "asked": "has not answered", "arriving": "is still resending",
+              "failed": "has not resent"}
+log = logging.getLogger(__name__)
+
+
+def recover(db: Database, args: Namespace) -> int:
+    """Returns 0 only if each known gateway has resent, and nothing is lost."""
+    schema.create(db)  # The backup may be of an earlier release.
+    if args.dismiss is not None:
+        return _dismiss(db, args.dismiss)
+    with db.transaction():
+        backup_ms = recovery.start(db)
+    print(f"Recovering what followed {report.date(backup_ms)}.", RULE,
+          sep="\n", flush=True)
+    _wait(db, args.timeout or (math.inf if args.wait
+                               else remote.DEFAULT_WAIT_S))
+    with db.transaction(write=False):
+        rows, lost = db.run(STATES), losses.read(db)
+        replaced = db.run(REPLACED, backup_ms)
+        remote.explain_silence(db, Selection(
+            requests.QUEUE, "id IN (SELECT request FROM postbag_resend)", ()))
+    print(_summary(rows))
+    for name, state, detail in rows:
+        if state in UNFINISHED:
+            reason = f": {detail}" if state == "failed" and detail else ""
+            print(report.safe(name), report.safe(UNFINISHED[state] + reason))
+    for name, in replaced:
+        print(f"{report.safe(name)} is a new board; if the old one delivered"
+              " anything after the backup, that cannot return")
+    for loss in lost:
+        print(f"{report.safe(loss.gateway)}: {report.loss(loss)}")
+    if _is_waiting(rows):
+        for problem in consumers.problems(db):
+            log.warning("%s", problem)
+        log.info("the workers go on; `recover --wait` waits for the rest")
+        return queueing.EXIT_CODES["waiting"]
+    has_failed = lost or any(state == "failed" for _, state, _ in rows)
+    return queueing.EXIT_CODES["rejected" if has_failed else "answered"]
+
+
+def _is_waiting(rows: list[Row]) -> bool:
+    return any(state not in ("done", "failed") for _, state, _ in rows)
+
+
+def _summary(rows: list[Row]) -> str:
+    counts = Counter({"done": 0})
+    counts.update(sorted(state for _, state, _ in rows))
+    return f"{report.plural(len(rows), 'gateway')}: {queueing.summary(counts)}"
+
+
+def _wait(db: Database, timeout_s: float) -> None:
+    end, shown, show_at = time.monotonic() + timeout_s, "", 0.0
+    while (began := time.monotonic()) < end:
+        with contextlib.suppress(Unavailable), db.transaction(write=False):
+            rows = db.run(STATES)
+            if not _is_waiting(rows):
+                return
+            if began >= show_at and (summary := _summary(rows)) != shown:
+                shown, show_at = summary, began + PROGRESS_S
+                log.info("%s", summary)
+        now = time.monotonic()
+        time.sleep(min(max(end - now, 0), max(
+            queueing.POLL_S, (now - began) / queueing.POLL_SHARE)))
+
+
+def _dismiss(db: Database, gateway: str) -> int:
+    with db.transaction():
+        commands.lock(db)
+        names = {each.gateway for each in losses.read(db)
+                 if gateway in (each.gateway, FLEET)}
+        if not names and gateway != FLEET:
+            raise Error(f"{report.safe(gateway)} has no loss")
+        db.run("SELECT 1 FROM postbag_gateway WHERE ? IN (name, ?)"
+               " ORDER BY number {for_update}", gateway, FLEET)
+        for name in names:
+            losses.dismiss(db, name)
+    print(f"Dismissed the losses of {report.plural(len(names), 'gateway')}.")
+    return 0

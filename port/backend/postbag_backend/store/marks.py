@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: MIT
+"""Notices that the database has lost messages that it had confirmed.
+
+A gateway's floor then passes numbers that the database lacks. It also passes
+unsent messages, and those for other destinations. So a gap counts only during
+a *watch*, which covers the numbers up to the first question after a break,
+and only if it is longer than that gateway's usual gaps.
+"""
+import re
+from dataclasses import dataclass, field, fields
+
+from ..db.database import Database, json_array
+from ..model import Question, Range
+from ..protocol import totals
+from . import breaks, losses, ranges, recovery
+
+STREAM = re.compile("[0-9a-f]{32}")
+OUTBOX_DIGITS = 12  # of a stream
+MAX_USUAL_GAP = 1024
+
+
+@dataclass
+class Mark:
+    """What the database knows of one outbox, across its restarts."""
+    first_ms: int
+    stream: int = 0  # the key, the floor and the time of the last question
+    floor: int = 0
+    asked_ms: int = 0
+    checked: int = 0  # Each number up to this is stored, missing or passed.
+    watch: int = 0  # the last number that a restore can have lost
+    usual_gap: int = 0
+    passed_ms: int = 0  # when a floor last passed numbers without a record
+    report_ms: int = 0  # from the last health report outside a watch
+    unsent: int = 0
+    since_ms: int = 0  # `report_ms` at the last break
+
+
+@dataclass
+class Gateway:
+    """What `check` needs to know of a gateway."""
+    name: str
+    report: totals.Totals
+    now_ms: int
+    marks: dict[str, Mark] = field(default_factory=dict)  # by outbox
+    with_loss: set[str] = field(default_factory=set)
+    # The streams and floors that workers of 0.7.0 have seen meanwhile.
+    old_floors: dict[int, int] = field(default_factory=dict)
+
+    def earlier_streams(self, question: Question) -> set[int]:
+        """The keys under which the outbox may have unchecked numbers."""
+        mark = self.marks.get(question.stream[:OUTBOX_DIGITS])
+        return {*self.old_floors, *([mark.stream] if mark else [])}
+
+
+COLUMNS = [each.name for each in fields(Mark)]
+LOAD = f"""
+SELECT number, name, health, {{now}}, f.stream, f.floor, m.outbox,
+  l.outbox IS NOT NULL, {", ".join(f"m.{name}" for name in COLUMNS)}
+FROM postbag_gateway LEFT JOIN postbag_floor AS f ON f.gateway = number
+LEFT JOIN postbag_mark AS m ON m.gateway = name
+LEFT JOIN postbag_loss AS l ON l.gateway = name AND l.outbox = m.outbox
+WHERE name {{among}}"""
+SAVE = f"""
+INSERT INTO postbag_mark(gateway, outbox, {", ".join(COLUMNS)})
+SELECT value->>0, value->>1, {", ".join(
+    f"CAST(value->>{n + 2} AS bigint)" for n in range(len(COLUMNS)))}
+FROM {{rows}} WHERE true ON CONFLICT (gateway, outbox) DO UPDATE
+SET {", ".join(f"{name} = excluded.{name}" for name in COLUMNS)}"""
+
+
+def load(db: Database, names: set[str]) -> dict[int, Gateway]:
+    """The gateways by their numbers. Call this with their rows locked."""
+    found: dict[int, Gateway] = {}
+    for (number, name, health, now_ms, stream, floor, outbox, has_loss,
+         *mark) in db.run(LOAD, json_array(map(db.storable, names))):
+        gateway = found.setdefault(
+            number, Gateway(name, totals.read(health), now_ms))
+        if stream is not None:
+            gateway.old_floors[stream] = floor
+        if outbox:
+            gateway.marks[outbox] = Mark(*mark)
+        if has_loss:
+            gateway.with_loss.add(outbox)
+    return found
+
+
+def save(db: Database, gateways: dict[int, Gateway]) -> None:
+    """Stores the marks, which replace the floors of release 0.7.0."""
+    db.run(SAVE, json_array(
+        (each.name, outbox, *vars(mark).values()) for each in gateways.values()
+        for outbox, mark in each.marks.items()))
+    # With a backlog, an earlier report may not count the gap's messages yet.
+    losses.judge(db, [each.name for each in gateways.values()
+                      if each.with_loss and not each.report.pending])
+    if old := [[number] for number in gateways if gateways[number].old_floors]:
+        db.run("DELETE FROM postbag_floor WHERE gateway IN (SELECT"
+               " CAST(value->0 AS integer) FROM {rows})", json_array(old))
+
+
+def check(db: Database, gateway: Gateway, question: Question, stream: int,
+          stored: list[Range], break_ms: int) -> None:
+    """Compares a question's floor with the outbox's stored numbers."""
+    if not STREAM.fullmatch(question.stream):
+        return
+    outbox, report = question.stream[:OUTBOX_DIGITS], gateway.report
+    if outbox not in gateway.marks:
+        gateway.marks[outbox] = _first_mark(db, gateway, outbox)
+    mark = gateway.marks[outbox]
+    if mark.asked_ms < break_ms:
+        mark.since_ms = mark.report_ms
+        mark.watch = max(mark.watch, report.settled + report.pending,
+                         question.floor, *(high for _, high in question.ask))
+    for old_stream, floor in gateway.old_floors.items():
+        if old_stream not in (stream, mark.stream):  # maybe of another board
+            floor = min(floor, question.floor)
+        mark.checked, mark.passed_ms = max(mark.checked, floor), gateway.now_ms
+    if outbox in gateway.with_loss:
+        losses.note_stored(db, gateway.name, outbox, stored)
+    if question.floor > mark.checked:
+        _note_gaps(db, gateway, outbox, ranges.without(
+            [(mark.checked + 1, question.floor)], stored))
+        mark.checked = question.floor
+    for low, high in stored:
+        if low <= mark.checked + 1 <= high:
+            mark.checked = high
+    if mark.checked >= mark.watch:
+        mark.report_ms = report.time_ms or gateway.now_ms
+        if mark.checked >= report.settled:
+            mark.unsent = report.unsent
+    mark.stream, mark.floor = stream, question.floor
+    mark.asked_ms = gateway.now_ms
+
+
+def _note_gaps(db: Database, gateway: Gateway, outbox: str,
+               gaps: list[Range]) -> None:
+    mark = gateway.marks[outbox]
+    watched = ranges.common(gaps, [(0, mark.watch)])
+    if any(high - low >= mark.usual_gap for low, high in watched):
+        # Its first messages may have gone to a test bench or another database.
+        verdict = losses.GUESSED if watched[0][0] == 1 else losses.OPEN
+        losses.add(db, gateway.name, outbox, watched, mark.since_ms, verdict,
+                   mark.unsent)
+        gateway.with_loss.add(outbox)
+        gaps = ranges.without(gaps, watched)
+    for low, high in gaps:
+        mark.passed_ms = gateway.now_ms
+        if low > 1:  # It only doubles, so that one long gap hides no loss.
+            mark.usual_gap = max(mark.usual_gap, min(
+                2 * (high - low + 1), 2 * mark.usual_gap + 1, MAX_USUAL_GAP))
+
+
+def _first_mark(db: Database, gateway: Gateway, outbox: str) -> Mark:
+    """A new mark gets a watch only if a break can have hidden its messages."""
+    recent = breaks.recent(db)
+    since_ms = breaks.backup_ms(recent) or gateway.now_ms
+    if gateway.old_floors:  # Release 0.7.0 has recorded whether it has gaps.
+        is_watched = not db.run("SELECT 1 FROM postbag_gap WHERE gateway = ?",
+                                gateway.name)
+    else:
+        is_watched = breaks.may_hide_a_board(recent, gateway.now_ms)
+    if gateway.marks:
+        recovery.note_new_outbox(db, gateway.name, outbox)
+    return Mark(gateway.now_ms, asked_ms=0 if is_watched else gateway.now_ms,
+                report_ms=since_ms, since_ms=since_ms)

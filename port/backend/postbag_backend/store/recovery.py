@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: MIT
+"""Asks the gateways to resend after `recover`, and follows each resend.
+
+A reply has a higher number than all that its gateway resends. So a resend is
+over once the database has each number up to it, or the floor has passed it.
+"""
+import json
+import secrets
+
+from ..db.database import Database
+from ..protocol import control, remote
+from . import breaks, commands, losses
+
+# A resend holds one of these slots at first, and while its questions go on.
+SLOTS = 10
+FIRST_HOLD_MS, LONGEST_HOLD_MS = 10_000, 600_000
+QUIET_MS = 3000
+NEWEST_GATEWAYS = 1000  # among which each step looks for late ones
+IS_OPEN = "state IN ('due', 'asked', 'arriving')"
+STANDING = f"postbag_recovery WHERE started_ms > {{now}} - {breaks.WEEK_MS}"
+HAS_WORK = f"""(EXISTS (SELECT 1 FROM {STANDING})
+  OR (SELECT min(state) FROM postbag_resend WHERE {IS_OPEN}) IS NOT NULL)"""
+# The time is that of the last report before the break, from the latest outbox.
+ENROL = f"""
+INSERT INTO postbag_resend(gateway, since_ms)
+SELECT name, coalesce((SELECT CASE WHEN m.asked_ms >= (SELECT max(noted_ms)
+    FROM postbag_break) THEN since_ms ELSE report_ms END FROM postbag_mark AS m
+  WHERE gateway = name ORDER BY m.asked_ms DESC LIMIT 1), backup_ms)
+FROM postbag_gateway, {STANDING} AND name <> '' AND length(name) <= 255
+  AND number > (SELECT max(number) FROM postbag_gateway) - ?
+  AND NOT EXISTS (SELECT 1 FROM postbag_resend WHERE gateway = name)
+ON CONFLICT DO NOTHING"""
+# The second column says whether the marks may have missed a loss.
+FINISHED = f"""
+SELECT name, passed_ms >= coalesce((SELECT backup_ms FROM {STANDING}),
+  r.since_ms), r.outbox, r.since_ms, purged_before_ms, floor >= target
+FROM postbag_resend AS r JOIN postbag_mark USING (gateway, outbox)
+JOIN postbag_gateway ON name = gateway
+WHERE state = 'arriving' AND checked >= target AND (floor >= target
+  OR NOT EXISTS (SELECT 1 FROM postbag_loss AS l WHERE l.gateway = name
+    AND NOT is_final))"""
+# The probes of gateways whose replies or questions go to a worker of 0.7.0.
+PROBED = """
+SELECT r.gateway, (SELECT outbox FROM postbag_mark WHERE gateway = r.gateway
+  ORDER BY asked_ms DESC LIMIT 1), since_ms, q.purged_before_ms, p.reply
+FROM postbag_resend AS r JOIN postbag_request AS q ON q.id = request
+JOIN postbag_request AS p ON p.gateway = r.gateway AND p.name = 'inspect'
+  AND p.state = 'answered' AND p.created_ms > q.settled_ms
+WHERE r.state = 'asked' OR r.state = 'arriving' AND EXISTS (SELECT 1
+  FROM postbag_gateway AS g JOIN postbag_floor AS f ON f.gateway = g.number
+  WHERE g.name = r.gateway)"""
+
+
+def start(db: Database) -> int:
+    """Makes each gateway due that has not resent since the last break, or has
+    a new loss. Returns the time of the backup's last heartbeat."""
+    commands.lock(db)
+    breaks.note(db, not db.run("SELECT 1 FROM postbag_worker"))
+    backup_ms = min([
+        breaks.backup_ms(breaks.recent(db)) or db.now_ms(),
+        *(int(ms) for ms, in db.run(f"SELECT backup_ms FROM {STANDING}"))])
+    if not db.run(f"SELECT 1 FROM {STANDING} AND NOT EXISTS (SELECT 1"
+                  " FROM postbag_break WHERE noted_ms > started_ms)"):
+        db.run("DELETE FROM postbag_recovery")
+        db.run("INSERT INTO postbag_recovery(backup_ms) VALUES (?)", backup_ms)
+        db.run("DELETE FROM postbag_resend WHERE state = 'done'")
+        # The gateway may have finished these for the database that is lost.
+        db.run("UPDATE postbag_resend SET state = 'due'")
+    db.run("UPDATE postbag_resend SET state = 'due' WHERE state = 'failed'"
+           " OR state = 'done' AND gateway IN"
+           " (SELECT gateway FROM postbag_loss WHERE NOT is_final)")
+    db.run(ENROL, control.MAX_INTEGER)
+    return backup_ms
+
+
+def step(db: Database, may_ask: bool) -> None:
+    """A worker's periodic share of the recovery."""
+    with db.transaction():
+        if not db.try_lock("commands"):
+            return
+        db.run(ENROL, NEWEST_GATEWAYS)
+        db.run("UPDATE postbag_resend SET state = 'failed'"
+               " WHERE state = 'asked' AND NOT EXISTS (SELECT 1"
+               " FROM postbag_request AS q WHERE id = request"
+               " AND q.state IN ('waiting', 'answered'))")
+        _finish(db)
+        if may_ask:
+            _probe(db)
+            _ask(db)
+
+
+def note_resend(db: Database, name: str, request: str, since_ms: int) -> None:
+    """Follows an operator's own `resend` too, if it covers a loss."""
+    start_ms = _loss_start(db, name)
+    if start_ms is not None and since_ms <= start_ms:
+        db.run("INSERT INTO postbag_resend AS r(gateway, state, since_ms,"
+               " request, began_ms, probe_ms) VALUES (?, 'asked', ?, ?, {now},"
+               " {now}) ON CONFLICT (gateway) DO UPDATE SET state = 'asked',"
+               " since_ms = excluded.since_ms, request = excluded.request,"
+               " began_ms = {now}, probe_ms = {now}", name, start_ms, request)
+
+
+def note_reply(db: Database, name: str, outbox: str, number: int) -> None:
+    """The reply to the resend gives its end. If a worker of 0.7.0 has taken
+    that reply, the one to a probe does."""
+    if db.run("UPDATE postbag_resend AS r SET state = 'arriving', outbox = ?,"
+              " target = ?, purged_before_ms = q.purged_before_ms,"
+              " began_ms = {now} FROM postbag_request AS q WHERE id = request"
+              " AND r.gateway = ? AND r.state = 'asked'"
+              " AND q.state = 'answered' RETURNING 1", outbox, number, name):
+        # A gateway whose own database was restored uses numbers again.
+        db.run("UPDATE postbag_mark SET watch = ?, floor = 0, passed_ms = CASE"
+               " WHEN checked >= ? THEN {now} ELSE passed_ms END"
+               f" {losses.ONE}", number, number, name, outbox)
+
+
+def note_new_outbox(db: Database, name: str, outbox: str) -> None:
+    """A replacement is asked too, if the old board has already answered."""
+    db.run("DELETE FROM postbag_resend WHERE gateway = ? AND outbox <> ?"
+           " AND state IN ('arriving', 'done')", name, outbox)
+    db.run("INSERT INTO postbag_resend(gateway, since_ms) SELECT ?, backup_ms"
+           f" FROM {STANDING} ON CONFLICT DO NOTHING", name)
+
+
+def _loss_start(db: Database, name: str) -> int | None:
+    """Release 0.7.0 has stored no start. Its loss begins at the backup if it
+    was found later, and otherwise at 0."""
+    (start_ms,), = db.run(f"""SELECT coalesce(
+      (SELECT min(since_ms) FROM postbag_loss WHERE gateway = ?
+        AND NOT is_final),
+      (SELECT coalesce((SELECT backup_ms FROM {STANDING}
+          AND backup_ms < found_ms), 0)
+        FROM postbag_gap AS g WHERE gateway = ? AND lost AND NOT EXISTS
+          (SELECT 1 FROM postbag_loss WHERE gateway = g.gateway)))""",
+                          name, name)
+    return None if start_ms is None else int(start_ms)
+
+
+def _lock(db: Database, name: str) -> bool:
+    """False while another worker commits messages of this gateway."""
+    return bool(db.run("SELECT 1 FROM postbag_gateway WHERE name = ?"
+                       " {skip_locked}", name))
+
+
+def _finish(db: Database) -> None:
+    for name, has_doubt, outbox, since_ms, purged_ms, has_passed in db.run(
+            FINISHED):
+        if has_passed or not has_doubt:
+            _conclude(db, name, outbox, since_ms, purged_ms, has_doubt)
+    for name, outbox, since_ms, purged_ms, reply in db.run(PROBED):
+        if control.members(reply)["counts"].get("unconfirmed") == 0:
+            _conclude(db, name, outbox or "", since_ms, purged_ms, True)
+
+
+def _conclude(db: Database, name: str, outbox: str, since_ms: int,
+              purged_ms: int | None, has_doubt: bool) -> None:
+    if not _lock(db, name):
+        return
+    losses.conclude(db, name, outbox, since_ms, purged_ms, has_doubt)
+    # The resend itself can reveal a loss that began earlier.
+    is_short = db.run(f"SELECT 1 FROM postbag_loss, {STANDING}"
+                      " AND gateway = ? AND NOT is_final", name)
+    db.run("UPDATE postbag_resend SET state = ? WHERE gateway = ?",
+           "due" if is_short else "done", name)
+
+
+def _probe(db: Database) -> None:
+    """A gateway shows its floor only after it has sent something. So a quiet
+    one is made to send a reply, at doubling intervals."""
+    for name, in db.run(
+            "SELECT name FROM postbag_resend AS r JOIN postbag_presence"
+            " ON name = gateway WHERE (state = 'asked' OR state = 'arriving'"
+            " AND coalesce(asked_ms, 0) < {now} - ? AND began_ms < {now} - ?)"
+            " AND online AND probe_ms < {now} AND NOT EXISTS (SELECT 1"
+            " FROM postbag_request AS q WHERE q.gateway = r.gateway"
+            " AND q.state = 'waiting')", QUIET_MS, QUIET_MS):
+        if _lock(db, name):
+            _request(db, name, "inspect", {})
+            db.run("UPDATE postbag_resend SET probe_ms = 2 * {now} - began_ms"
+                   " + ? WHERE gateway = ?", QUIET_MS, name)
+
+
+def _ask(db: Database) -> None:
+    present = ("postbag_resend JOIN postbag_presence ON name = gateway"
+               " WHERE online AND")
+    (busy,), = db.run(
+        f"SELECT count(*) FROM {present} state IN ('asked', 'arriving')"
+        " AND began_ms > {now} - CASE WHEN state = 'arriving' AND asked_ms"
+        f" > {{now}} - {QUIET_MS} THEN {LONGEST_HOLD_MS}"
+        f" ELSE {FIRST_HOLD_MS} END")
+    for name, since_ms, earlier in db.run(
+            f"SELECT name, since_ms, request FROM {present} state = 'due'"
+            " LIMIT ?", max(SLOTS - busy, 0)):
+        if not _lock(db, name):
+            continue
+        if (start_ms := _loss_start(db, name)) is not None:
+            since_ms = min(since_ms, start_ms)
+        db.run("DELETE FROM postbag_request WHERE id = ?"
+               " AND state = 'waiting'", earlier)
+        db.run("UPDATE postbag_resend SET state = 'asked', since_ms = ?,"
+               " request = ?, began_ms = {now}, probe_ms = {now}"
+               " WHERE gateway = ?", since_ms,
+               _request(db, name, "resend", {"since_ms": since_ms}), name)
+
+
+def _request(db: Database, name: str, verb: str, given: dict[str, int]) -> str:
+    request = remote.ID_PREFIX + secrets.token_hex(8)
+    db.run("INSERT INTO postbag_request(id, gateway, name, payload)"
+           " VALUES (?, ?, ?, ?)", request, name, verb,
+           json.dumps(given).encode())
+    return request

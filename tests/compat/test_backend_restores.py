@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: MIT
+"""Tests restores of the server with a relay and workers of release 0.7.0."""
+import sys
+
+import release
+import released
+import rig
+
+sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
+import backend  # noqa: E402
+from test_command import PROGRAM  # noqa: E402
+from test_restores_relay import Board, Case  # noqa: E402
+
+
+class Released(Case):
+    """The workers are shared, and release 0.7.0 creates the tables."""
+
+    def setUp(self):
+        super().setUp()
+        self.use(self.url)
+        backend.empty_postgresql()
+        self.old_program = [
+            "env", "-C", released.source("0.7.0") / "port/backend", *PROGRAM]
+        self.old = self.old_worker()
+        self.send(20, Board(self, "old", released.command("0.7.0")),
+                  Board(self, "new"))
+
+    def old_worker(self):
+        return self.worker(program=self.old_program)
+
+    def test_upgrades_and_rollbacks_raise_no_alarm(self):
+        running = self.old
+        for start in self.worker, self.old_worker, self.worker:
+            successor = start()
+            self.send(5, *self.boards)
+            running.end()
+            running = successor
+            self.boards[0].relay.end()
+            self.boards[0].start()
+            self.send(5, *self.boards)
+            self.assertEqual(self.losses(), {})
+        self.assert_stored()
+        self.assertEqual(self.sql("SELECT id FROM postbag_request"), [])
+
+    def lose_and_upgrade(self):
+        self.back_up()
+        self.send(30, *self.boards)
+        self.old.end()
+        self.restore()
+        return self.worker()
+
+    def test_backup_of_070_recovers_beside_a_worker_of_070(self):
+        self.lose_and_upgrade()
+        self.old_worker()
+        self.recover("--wait", 0)
+        self.assert_stored()
+
+    def test_after_a_rollback_070_shows_and_repairs_the_loss(self):
+        worker = self.lose_and_upgrade()
+        for board in self.boards:
+            board.relay.end()
+            board.start()
+        self.send(1, *self.boards)
+        self.wait_rows("postbag_gap WHERE lost", 2)
+        worker.end()
+        old = self.old_worker()
+        self.assertIn("lost_confirmed", self.call(
+            "status", "--db", self.url, program=self.old_program))
+        self.call("resend", "*", "--db", self.url, program=self.old_program)
+        self.send(1, *self.boards)
+        self.assert_stored()
+        old.end()
+        self.worker()
+        self.send(1, *self.boards)
+        self.assertEqual(self.losses(), {})
+
+
+if __name__ == "__main__":
+    rig.main()

@@ -1,0 +1,361 @@
+# SPDX-License-Identifier: MIT
+"""Tests how the back end finds and repairs the losses of a restore. It uses a
+real SQLite and PostgreSQL, and mocks of the gateways."""
+import json
+import logging
+import random
+import tempfile
+import time
+import unittest
+from datetime import UTC, datetime
+from unittest import mock
+
+import backend
+import rig
+import samples
+import test_remote
+from postbag_backend.protocol import wire
+from postbag_backend.protocol.topics import Topics
+from postbag_backend.store import recovery
+from postbag_backend.web import gateway_page, metrics
+from postbag_backend.worker.heartbeat import Heartbeat
+from postbag_backend.worker.intake import Intake
+from postbag_backend.worker.writer import Writer
+
+TABLES = """message id sequence gateway first_contact report answering worker
+    request gap break mark loss missing recovery resend""".split()
+HOUR_MS = 3_600_000
+WINDOW = 2
+
+
+def now_ms():
+    time.sleep(0.001)  # so that no two events have the same time
+    return int(time.time() * 1000)
+
+
+class MockBoard:
+    """A gateway with receipts that keeps its messages and takes requests."""
+
+    def __init__(self, test, name):
+        self.test, self.name = test, name
+        self.outbox = test.dice.randbytes(6).hex()
+        self.seq = self.delivered = self.dropped = self.starts = 0
+        self.kept, self.readings, self.asked_since = {}, set(), []
+        self.has_purged = False
+        test.boards[name] = self
+
+    @property
+    def stream(self):
+        return f"{self.outbox}{self.starts:020x}"
+
+    def report(self):
+        self.report_ms = now_ms()
+        self.test.receive(samples.health(
+            gateway=self.name, delivered=self.delivered, dropped=self.dropped,
+            time=datetime.fromtimestamp(
+                self.report_ms / 1000 + 1e-4, UTC).isoformat()))
+
+    def restart(self):
+        self.starts += 1
+        self.report()
+
+    def skip(self, count=1):
+        self.seq += count
+        self.dropped += count
+
+    def purge(self, keep):
+        self.has_purged |= keep < len(self.kept)
+        self.kept = dict(list(self.kept.items())[-keep:])
+
+    def put(self, **message):
+        self.seq += 1
+        self.delivered += 1
+        message["id"] = f"{self.outbox}-{self.seq}"
+        self.kept[self.seq] = now_ms(), message
+        return self.seq
+
+    def send(self, count=1):
+        numbers = [self.put() for _ in range(count)]
+        self.readings |= {self.kept[seq][1]["id"] for seq in numbers}
+        self.deliver(numbers, numbers[0] - 1)
+
+    def deliver(self, numbers, floor):
+        self.test.receive(*(
+            samples.message(seq, gateway=self.name, **self.kept[seq][1],
+                            sequence=f"{self.stream}-{seq:020}")
+            for seq in numbers), samples.question(
+                *([seq, seq] for seq in numbers), gateway=self.name,
+                stream=self.stream, floor=floor))
+
+    def answer(self, request):
+        """Returns the rest of the work, as the arguments of `deliver`."""
+        given = json.loads(request.payload)  # It may be a structured event.
+        reply, again = {"counts": {}}, []
+        if request.topic.endswith("resend"):
+            since_ms = given.get("data", given).get("since_ms", 0)
+            self.asked_since.append(since_ms)
+            self.starts += 1
+            times = [time_ms for time_ms, _ in self.kept.values()]
+            older = sum(each < since_ms for each in times)
+            again = list(self.kept)[max(older - WINDOW, 0):]
+            reply = {"messages": len(again), "purged": self.has_purged,
+                     "oldest_ms": min(times, default=None)}
+        seq = self.put(payload=json.dumps(reply).encode(),
+                       subtopic="res/backend",
+                       causationid=(request.properties or given)["id"])
+        floor = min([seq, *again]) - 1
+        self.deliver([seq], floor)
+        return again, floor
+
+
+class Rules(test_remote.Verbs):
+    def setUp(self):
+        super().setUp()
+        self.dice, self.boards = random.Random(rig.SEED), {}
+        self.start_worker()
+
+    def start_worker(self):
+        now_ms()
+        Heartbeat("default").beat(self.db)
+        self.intake = Intake(Writer(self.db, Topics(), None, False), self.fail)
+
+    def receive(self, *publishes):
+        self.intake.commit([each for publish in publishes
+                            for each in wire.decode(Topics(), publish)])
+
+    def board(self, name):
+        board = MockBoard(self, name)
+        board.report()
+        board.send(3)
+        return board
+
+    def back_up(self):
+        with self.db.transaction():
+            for table in TABLES:
+                self.db.run(f"DROP TABLE IF EXISTS old_{table}")
+                self.db.run(f"CREATE TABLE old_{table} AS"
+                            f" SELECT * FROM postbag_{table}")
+        self.backup_ms, = self.sql("UPDATE old_answering SET heartbeat_ms ="
+                                   " {now} - ? RETURNING heartbeat_ms", 5000)
+
+    def restore(self):
+        with self.db.transaction():
+            for table in TABLES:
+                self.db.run(f"DELETE FROM postbag_{table}")
+                self.db.run(f"INSERT INTO postbag_{table}"
+                            f" SELECT * FROM old_{table}")
+        self.start_worker()
+
+    def lose(self, board, count=5):
+        self.back_up()
+        board.send(count)
+        self.restore()
+
+    def step(self):
+        """Returns the requests of a worker's step after a quiet while."""
+        self.sql("UPDATE postbag_resend SET probe_ms = 0, began_ms = 0")
+        self.sql("UPDATE postbag_gateway SET asked_ms = 0")
+        recovery.step(self.db, True)
+        return self.due()
+
+    def work(self):
+        for _ in range(20):
+            if not (due := self.step()):
+                return
+            for request in due:
+                board = self.boards[request.topic.split("/")[1]]
+                board.deliver(*board.answer(request))
+        self.fail("the requests do not end")
+
+    def recover(self, code=0):
+        self.ask("recover")
+        self.work()
+        return self.call("recover", "--timeout=0.001", code=code)
+
+    def missing(self, board):
+        return board.readings - set(self.sql("SELECT id FROM postbag_message"))
+
+    def test_loss_of_a_restarted_or_new_board_is_reported(self):
+        old, whole = self.board("old"), self.board("whole")
+        self.back_up()
+        old.send(2)
+        new = self.board("new")
+        self.restore()
+        for board in old, whole, new:
+            board.restart()
+            board.send()
+        self.assertEqual(self.problems(), {
+            "old": ["lost_confirmed"], "new": ["may_lack"], "whole": []})
+        self.assertIn("fleet_may_lack 1\n", metrics.of_database(self.db, 9))
+        self.assertEqual(self.step(), [])
+        self.assertIn("follows from its cause", self.recover())
+        self.assertFalse(self.missing(old) | self.missing(new))
+        self.assertFalse(any(self.problems().values()))
+
+    def test_start_of_a_loss_never_advances(self):
+        a = self.board("a")
+        start_ms = a.report_ms
+        self.lose(a)
+        a.send()
+        self.assertEqual(self.problems(), {"a": ["may_lack"]})
+        for _ in range(3):
+            a.report()
+            a.send()
+            self.start_worker()
+        start = datetime.fromtimestamp(start_ms // 1000, UTC)
+        period = f"lacks messages delivered from {start:%FT%TZ} until"
+        self.assertIn(period, self.call("status"))
+        self.assertIn(period, str(gateway_page.render(self.db, {"name": "a"})))
+        self.recover()
+        self.call("recover")
+        self.work()
+        self.assertEqual(a.asked_since, [start_ms])
+
+    def test_unsent_messages_and_a_tested_board_raise_no_alarm(self):
+        early, late = self.board("early"), self.board("late")
+        self.sql("UPDATE postbag_answering SET heartbeat_ms = {now}")
+        self.start_worker()
+        early.skip(4)
+        early.report()
+        late.send()
+        late.skip()
+        tested = MockBoard(self, "tested")
+        tested.put()
+        for board in early, late, tested:
+            board.send()
+        self.assertEqual(self.problems(), dict.fromkeys(self.boards, []))
+
+    def test_partial_resend_leaves_the_problem_and_a_whole_one_ends_it(self):
+        a = self.board("a")
+        a.report()
+        a.send()
+        self.lose(a)
+        a.restart()
+        a.send()
+        a.purge(keep=8)
+        for since, problems in ("1ms", ["lost_confirmed"]), ("1h", []):
+            self.ask("resend", "a", "--since", since)
+            self.work()
+            self.assertEqual(self.problems()["a"], problems)
+
+    def test_purged_messages_stay_a_problem_until_it_is_dismissed(self):
+        a, quiet = self.board("a"), self.board("quiet")
+        self.lose(a)
+        a.purge(keep=2)
+        quiet.purge(keep=1)
+        self.assertRegex(self.recover(code=3), "\na: .* lost for good\n")
+        self.ask("resend", "a")
+        self.work()
+        self.assertEqual(self.problems(),
+                         {"a": ["lost_confirmed"], "quiet": []})
+        self.assertEqual(len(self.missing(a)), 3)
+        self.call("recover", "--dismiss=quiet", code=1)
+        self.call("recover", "--dismiss=a")
+        a.send()
+        self.assertEqual(self.problems()["a"], [])
+        self.call("recover")
+
+    def test_recover_waits_for_the_messages_and_names_absent_boards(self):
+        a = self.board("a")
+        self.lose(a)
+        self.receive(samples.health("offline"))
+        self.assertIn("a is away", self.recover(code=6))
+        a.restart()
+        rest = a.answer(*self.step())
+        recovery.step(self.db, True)
+        self.assertIn("a is still resending", self.ask("recover"))
+        a.deliver(*rest)
+        self.assertEqual(self.step(), [])
+        self.call("recover")
+
+    def test_late_boards_are_asked_once_and_for_a_week(self):
+        self.lose(self.board("a"))
+        self.recover()
+        for name in "late", "a":
+            board = self.board(name)
+            self.work()
+            board.restart()
+            board.send()
+            self.work()
+            self.assertEqual(board.asked_since, [self.backup_ms])
+        self.assertIn("a is a new board", self.call("recover"))
+        self.sql("UPDATE postbag_recovery SET started_ms = started_ms - ?",
+                 7 * 24 * HOUR_MS)
+        self.board("later")
+        self.assertEqual(self.step(), [])
+
+    def test_few_are_asked_at_a_time_and_silent_ones_block_nobody(self):
+        self.receive(*(samples.health(gateway=n) for n in range(13)))
+        self.ask("recover")
+        for count in 10, 0:
+            recovery.step(self.db, True)
+            self.assertEqual(len(self.due()), count)
+        self.assertEqual(len(self.step()), 3)
+
+    def test_refusal_is_named_and_asked_again(self):
+        self.board("a")
+        self.ask("recover")
+        self.answer(*self.step(), {"error": "no receipts"})
+        with mock.patch("time.sleep", lambda _: self.step()):
+            self.assertIn("no receipts", self.call("recover", code=3))
+        self.recover()
+
+    def live(self, steps):
+        """Only the board d skips numbers."""
+        for _ in range(steps):
+            name = self.dice.choice("abcd")
+            board = self.boards.get(name) or self.board(name)
+            self.dice.choice([
+                board.send, lambda: board.send(4), board.report, board.restart,
+                lambda: board.purge(self.dice.randint(1, 9)),
+                board.skip if name == "d" else board.send, self.start_worker
+            ])()
+
+    def test_random_restores_never_end_as_ok_while_messages_are_missing(self):
+        for seed in range(rig.SEED, rig.SEED + (200 if rig.PROVE else 4)):
+            with self.subTest(seed=seed):
+                self.doCleanups()
+                self.setUp()
+                self.dice.seed(seed)
+                self.board("a")
+                for _ in range(2):
+                    self.restore_at_random()
+
+    def restore_at_random(self):
+        self.live(self.dice.randrange(12))
+        self.back_up()
+        self.live(self.dice.randrange(20))
+        self.restore()
+        self.live(self.dice.randrange(8))
+        for name, board in self.boards.items():
+            board.report()
+            # The skipped numbers of d can hide a loss of about their count.
+            if self.dice.random() < 0.5 and name != "d":
+                board.send()
+                self.assertEqual(bool(self.problems()[name]),
+                                 bool(self.missing(board)), name)
+        self.ask("recover")
+        self.work()
+        problems = self.problems()
+        self.call("recover", code=3 if any(problems.values()) else 0)
+        for name, board in self.boards.items():
+            missing = self.missing(board)
+            self.assertFalse(missing & {
+                message["id"] for _, message in board.kept.values()}, name)
+            if missing or name != "d":
+                self.assertEqual(bool(problems[name]), bool(missing), name)
+
+
+class Sqlite(Rules, unittest.TestCase):
+    def new_database(self):
+        return self.enterContext(tempfile.TemporaryDirectory()) + "/backend.db"
+
+
+class Postgresql(Rules, unittest.TestCase):
+    def new_database(self):
+        return backend.empty_postgresql().url()
+
+
+if __name__ == "__main__":
+    logging.root.addHandler(logging.NullHandler())
+    rig.main()

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: MIT
+"""Tests `recover` with mosquitto and real relays."""
+import contextlib
+import json
+import sqlite3
+import subprocess
+from pathlib import Path
+
+import backend
+import rig
+import services
+import test_settings
+from test_command import GATEWAY
+from test_remote_relay import SECTION
+
+OPTIONS = """receipt_topic = gw/{name}/receipts
+receipt_s = 1
+receipt_window = 16
+ack_delay_ms = 50
+keep_s = 7d"""
+
+
+class Board:
+    def __init__(self, test, name, command=rig.COMMAND):
+        self.test, self.name, self.command = test, name, command
+        self.folder = Path(f"board{len(test.boards)}").resolve()
+        self.folder.mkdir()
+        self.readings = []
+        test.boards.append(self)
+        (self.folder / "ini").write_text(GATEWAY.format(
+            name=name, uri=test.mosquitto.uri(),
+            options=OPTIONS.format(name=name),
+            mqtt=SECTION.format(name=name)))
+        self.call("init")
+        self.start()
+
+    def call(self, *words):
+        return subprocess.check_output(
+            [self.command, *words, "--config=ini"], cwd=self.folder)
+
+    def start(self):
+        self.relay = self.test.keep(rig.Process(self.folder, "relay", [
+            self.command, "relay", "--config=ini"], cwd=self.folder))
+
+    def sql(self, text, *values):
+        with contextlib.closing(sqlite3.connect(
+                self.folder / f"{self.name}.db", rig.WAIT_S)) as db, db:
+            return [value for value, in db.execute(text, values)]
+
+    def put(self, count):
+        new = [f"{self.folder.name} {len(self.readings) + n}"
+               for n in range(count)]
+        self.readings += new
+        self.sql("INSERT INTO outbox(topic, payload) SELECT ?, value FROM"
+                 " json_each(?)", f"gw/{self.name}/data", json.dumps(new))
+
+    def purge(self):
+        """Returns whether the first 30 messages are deleted."""
+        self.call("purge", "--yes")
+        return not self.sql("SELECT seq FROM outbox WHERE seq <= 30")
+
+    def is_confirmed(self):
+        status, = json.loads(self.call("status", "-o", "json"))["destinations"]
+        return not status["pending"] + status["unconfirmed"]
+
+
+class Case(test_settings.Case):
+    def setUp(self):
+        super().setUp()
+        self.boards = []
+
+    def send(self, count, *boards):
+        for board in boards:
+            board.put(count)
+        for board in boards:
+            rig.wait_for(board.is_confirmed, board.name, interval=0.1)
+
+    def back_up(self):
+        if self.place == self.url:
+            self.call(self.url, "-Fc", "-fdump",
+                      program=[services.find("pg_dump")])
+        else:
+            self.call(self.place, ".backup dump", program=["sqlite3"])
+
+    def restore(self):
+        self.db.close()
+        if self.place == self.url:
+            backend.empty_postgresql()
+            self.call("-d", self.url, "-npublic", "dump",
+                      program=[services.find("pg_restore")])
+        else:
+            self.call(self.place, ".restore dump", program=["sqlite3"])
+
+    def losses(self):
+        return {row["gateway"]: problem
+                for row in json.loads(self.result("status", "-ojson").stdout)
+                for problem in row["problems"]
+                if problem in ("lost_confirmed", "may_lack")}
+
+    def recover(self, flag, code):
+        done = self.result("recover", flag)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout
+
+    def assert_stored(self, lost=()):
+        self.assertCountEqual(
+            [text.decode() for text, in self.sql(
+                "SELECT payload FROM postbag_message")],
+            [each for board in self.boards for each in board.readings
+             if each not in lost])
+
+
+class Sqlite(Case):
+    def test_six_kinds_of_boards_recover(self):
+        worker = self.run_worker()
+        ordinary, restarted, replaced, asleep = (
+            Board(self, name)
+            for name in ("ordinary", "restarted", "replaced", "asleep"))
+        purged = Board(self, "purged")
+        self.send(20, *self.boards)
+        self.back_up()
+        replaced.relay.end()
+        self.send(30, ordinary, restarted, asleep, purged,
+                  Board(self, "replaced"), new := Board(self, "new"))
+        self.send(220, purged)  # A purge leaves the newest rows.
+        rig.wait_for(purged.purge, "the purge", interval=0.1)
+        self.send(10, purged)
+        worker.end()
+        for board in restarted, asleep, new, purged:
+            board.relay.end()
+        kept = purged.sql("SELECT payload || '' FROM outbox")
+        self.restore()
+        self.run_worker()
+        restarted.start()
+        purged.start()
+        self.send(1, restarted)
+        rig.wait_for(lambda: self.losses() == {"restarted": "lost_confirmed"},
+                     "the loss is reported")
+        self.assertEqual(self.sql("SELECT id FROM postbag_request"), [])
+
+        self.assertIn("asleep is away", self.recover("--timeout=1", 6))
+        asleep.start()
+        new.start()
+        self.wait_rows("postbag_presence WHERE online", 6)
+        self.assertRegex(self.recover("--wait", 3), "purged: .*lost for good")
+        self.assert_stored(lost=purged.readings[20:-len(kept)])
+        self.assertEqual(self.losses(), {"purged": "lost_confirmed"})
+        self.recover("--dismiss=purged", 0)
+        self.recover("--wait", 0)
+        self.wait_rows("postbag_request WHERE name = 'resend'", 6)
+
+
+class Postgresql(Sqlite):
+    def setUp(self):
+        super().setUp()
+        self.use(self.url)
+
+
+if __name__ == "__main__":
+    rig.main()
