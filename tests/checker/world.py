@@ -21,6 +21,7 @@ from proxy import Trouble
 from relay import Relay
 
 Backup = collections.namedtuple("Backup", "path messages states witness")
+HEALTH_TOPIC = "gw/health"
 REPLY_TOPIC = "gw/reply"
 BURST = 40
 # `put --lines` syncs each line.  On a card it gets at most this many, and SQL
@@ -89,6 +90,7 @@ class World:
     def _add_relay(self, gateway, dest):
         relay = Relay(self.folder, gateway, dest, self.broker.port,
                       self.plan.seed + len(self.relays))
+        relay.proxy.ignored_topic = HEALTH_TOPIC
         relay.trail.packet_limit = self.plan.packet_limit
         relay.trail.disk_bytes = self.plan.disk_bytes
         relay.trail.has_other_dest = len(self.plan.dests) > 1
@@ -97,6 +99,8 @@ class World:
 
     def _sections(self):
         sections = {}
+        if self.plan.has_worker:  # It needs reports to call a gap a loss.
+            sections.update(health_topic=HEALTH_TOPIC, health_interval_s=5)
         if "forward" in self.plan.features:
             self.local_broker = rig.Broker(self.folder, "local")
             sections.update({"forward local.uri": self.local_broker.uri(),
