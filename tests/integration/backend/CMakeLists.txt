@@ -29,6 +29,7 @@ foreach(name overload survey)
   postbag_add_process_test(backend_${name}_paho1 ${test}_${name}.py Workers)
   postbag_label(prove backend_${name}_paho1)
 endforeach()
+postbag_add_process_test(backend_sizing ${test}_sizing.py)
 postbag_add_process_test(backend_properties ${test}_properties.py)
 postbag_add_process_test(backend_properties_paho2
   ${CMAKE_CURRENT_SOURCE_DIR}/with_paho2.py ${test}_properties.py)
