@@ -8,12 +8,10 @@
  *
  * Any thread may call these functions.
  */
-#include <fcntl.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 #include <uuid/uuid.h>
 
 #include "linux_port.h"
@@ -84,17 +82,10 @@ int64_t postbag__linux_left_us(int64_t until_us)
 int postbag__linux_boot_id(void *ctx, uint8_t out[16])
 {
     char text[UUID_TEXT_LEN + 1] = {0};
-    ssize_t got;
-    int fd;
+    size_t len;
 
-    (void)ctx;
-    fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
+    if (postbag__linux_read_file(ctx, "/proc/sys/kernel/random/boot_id", text,
+            UUID_TEXT_LEN, &len) != POSTBAG_OK)
         return postbag__linux_error(errno);
-    /* The kernel returns the whole text in one read. */
-    got = read(fd, text, UUID_TEXT_LEN);
-    (void)close(fd);
-    if (got != UUID_TEXT_LEN || uuid_parse(text, out) != 0)
-        return POSTBAG_EIO;
-    return POSTBAG_OK;
+    return uuid_parse(text, out) == 0 ? POSTBAG_OK : POSTBAG_EIO;
 }

@@ -7,7 +7,6 @@
  * @system-service, may kill a process for that call.  So under a filter, a child
  * process tries the call first.
  */
-#include <errno.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>

@@ -293,24 +293,14 @@ int postbag__paho_config_load(struct paho *t,
     return err;
 }
 
-static void wipe(const char *secret)
-{
-    if (secret != NULL)
-        explicit_bzero((void *)(uintptr_t)secret, strlen(secret));
-}
-
 void postbag__paho_config_free(struct paho *t)
 {
     struct postbag_paho_config *c = &t->config;
-    wipe(c->password);
-    wipe(c->key_password);
-    wipe(c->key_file); /* a pkcs11: URI may hold the PIN */
-    wipe(c->proxy);
-    wipe(t->servers.proxy_login);
-    free(t->servers.proxy_login);
+    postbag__paho_secret_free(t->servers.proxy_login);
     for (size_t i = 0; i < OPTIONS; i++) {
         if (options[i].is_text)
-            free((void *)(uintptr_t)text_at(c, options[i].offset));
+            postbag__paho_secret_free(
+                (char *)(uintptr_t)text_at(c, options[i].offset));
     }
     for (size_t i = 0; i < t->servers.count; i++)
         free(t->servers.list[i].assigned_id);

@@ -89,16 +89,9 @@ int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
     return err;
 }
 
-static void wipe(char **text)
-{
-    if (*text != NULL)
-        explicit_bzero(*text, strlen(*text));
-    free(*text);
-    *text = NULL;
-}
-
 void postbag__paho_credentials_wipe(struct paho *t)
 {
-    wipe(&t->username);
-    wipe(&t->password);
+    postbag__paho_secret_free(t->username);
+    postbag__paho_secret_free(t->password);
+    t->username = t->password = NULL;
 }

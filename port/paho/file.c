@@ -138,3 +138,10 @@ void postbag__paho_bytes_free(struct bytes *b)
     free(b->data);
     *b = (struct bytes){0};
 }
+
+void postbag__paho_secret_free(char *text)
+{
+    if (text != NULL)
+        explicit_bzero(text, strlen(text));
+    free(text);
+}

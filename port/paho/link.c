@@ -33,7 +33,7 @@ static void report_lost(struct paho *t, int err, int reason, const char *text)
     postbag__paho_trace_end(t);
     postbag__paho_tls_forget(t);
     if (is_first)
-        t->up->lost(t->up->ctx, t->generation, err, reason, text);
+        t->up->lost(t->up->ctx, t->request.generation, err, reason, text);
 }
 
 void postbag__paho_link_drop(
@@ -165,7 +165,7 @@ static void connected(
     }
     if (!link->session_present)
         t->sessionless_server = 0;
-    t->up->up(t->up->ctx, t->generation, link);
+    t->up->up(t->up->ctx, t->request.generation, link);
 }
 
 static void on_connected(void *ctx, MQTTAsync_successData *d)

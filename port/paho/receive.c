@@ -154,7 +154,7 @@ static int hand_up(
     t->arrived_id = (unsigned)m->msgid;
     t->arrived_filter_id = lowest_filter_id(&m->properties);
     t->arrived_retain = f.retain;
-    int err = t->up->arrived(t->up->ctx, t->generation, &f);
+    int err = t->up->arrived(t->up->ctx, t->request.generation, &f);
     free(x.users);
     return err;
 }

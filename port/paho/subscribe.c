@@ -70,7 +70,7 @@ static void answered(struct postbag_subscription *request, int reason)
     unsigned is_last = --t->ungranted == 0;
     pthread_mutex_unlock(&t->lock);
     if (is_last)
-        t->up->subscribed(t->up->ctx, t->generation);
+        t->up->subscribed(t->up->ctx, t->request.generation);
 }
 
 /* Handles a SUBACK or UNSUBACK of MQTT 3.1.1.  An UNSUBACK has no reason code, so

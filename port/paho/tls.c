@@ -20,21 +20,17 @@
 #include "tls_state.h"
 #include "workarounds/workarounds.h"
 
-/* Guards the reference count and the results in struct tls. */
+/* Guards the results in struct tls. */
 static pthread_mutex_t tls_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void retain(struct tls *s)
 {
-    pthread_mutex_lock(&tls_lock);
     s->owners++;
-    pthread_mutex_unlock(&tls_lock);
 }
 
 static void release(struct tls *s)
 {
-    pthread_mutex_lock(&tls_lock);
     unsigned owners = --s->owners;
-    pthread_mutex_unlock(&tls_lock);
     if (owners > 0 || postbag__paho_exit_phase() == EXIT_NO_OPENSSL)
         return;
     postbag__paho_tls_clear(s);
@@ -150,9 +146,7 @@ static void on_start(SSL *ssl, struct tls *s)
     }
     /* Turn Nagle's algorithm off now, so that it does not delay the CONNECT. */
     postbag__paho_socket_no_delay(SSL_get_fd(ssl));
-    pthread_mutex_lock(&tls_lock);
     s->is_begun = 1;
-    pthread_mutex_unlock(&tls_lock);
 }
 
 static void on_done(SSL *ssl, struct tls *s)
@@ -240,12 +234,7 @@ unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size)
 
 unsigned postbag__paho_tls_is_begun(const struct paho *t)
 {
-    if (t->tls == NULL)
-        return 0;
-    pthread_mutex_lock(&tls_lock);
-    unsigned is_begun = t->tls->is_begun;
-    pthread_mutex_unlock(&tls_lock);
-    return is_begun;
+    return t->tls != NULL && t->tls->is_begun;
 }
 
 /* Returns a hint at the likely cause of OpenSSL's handshake error `reason`, or ""

@@ -5,7 +5,6 @@
  * has rejected a PIN or password, this process never tries that pair again.  Every
  * private key is loaded through this file.
  */
-#include <openssl/sha.h>
 #include <stdlib.h>
 #include <string.h>
 

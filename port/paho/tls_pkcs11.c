@@ -144,8 +144,6 @@ int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
     int err = text_is_pkcs11(uri)
                   ? load(out, &r, uri, why)
                   : refuse(why, "its " PEM_LABEL " holds no pkcs11: URI");
-    if (uri != NULL)
-        explicit_bzero(uri, strlen(uri));
-    free(uri);
+    postbag__paho_secret_free(uri);
     return err;
 }

@@ -13,7 +13,6 @@
 #include <openssl/err.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "tls_state.h"
 
@@ -28,13 +27,6 @@ struct tls_session {
     _Atomic unsigned has_worked; /* the last handshake led to a connection */
     _Atomic unsigned is_offered; /* this attempt tries to resume `last` */
 };
-
-static time_t wall_s(void)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return now.tv_sec;
-}
 
 static void forget(struct tls_session *kept)
 {
@@ -79,7 +71,7 @@ static unsigned is_trusted(const struct tls *s, STACK_OF(X509) * chain)
 
 static unsigned may_resume(const struct tls *s, const struct tls_session *kept)
 {
-    time_t now_s = wall_s();
+    time_t now_s = postbag__paho_now_s(CLOCK_REALTIME);
     return kept->has_worked && kept->chain != NULL &&
            (uint64_t)(now_s - kept->verified_s) < LIFETIME_S &&
            (s->certificate == NULL || now_s < s->own_end_s) &&
@@ -116,7 +108,7 @@ static int on_session(SSL *ssl, SSL_SESSION *session)
     if (!SSL_session_reused(ssl)) {
         forget(kept);
         kept->chain = X509_chain_up_ref(SSL_get0_verified_chain(ssl));
-        kept->verified_s = wall_s();
+        kept->verified_s = postbag__paho_now_s(CLOCK_REALTIME);
     }
     SSL_SESSION_free(kept->last);
     kept->last = SSL_SESSION_dup(session);

@@ -15,7 +15,8 @@
 /* The TLS settings and results of one connection attempt.  The transport holds one
  * reference to this struct, and so does each SSL object that uses it. */
 struct tls {
-    unsigned owners;
+    _Atomic unsigned owners;
+    _Atomic unsigned is_begun; /* the handshake has started */
 
     /* These fields do not change once they are loaded. */
     /* The name that the broker's certificate must have. */
@@ -41,10 +42,8 @@ struct tls {
     /* The session that is kept for this broker, or NULL if none may be resumed. */
     struct tls_session *session;
 
-    /* The results of the handshake.  tls_lock in tls.c guards these fields, and
-     * also `owners`. */
+    /* The results of the handshake.  tls_lock in tls.c guards these fields. */
     SSL *ssl; /* the connection's SSL object; use it only in Paho's callbacks */
-    unsigned is_begun;
     unsigned is_alpn_missed;
     int64_t server_end_s;
     char text[TLS_TEXT_BYTES]; /* the first error, or "" */

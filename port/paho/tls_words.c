@@ -18,13 +18,6 @@
 #define DATE_BYTES 32
 #define NAMES_BYTES 80
 
-static int64_t now_s(void)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec;
-}
-
 static void date(char out[DATE_BYTES], int64_t s)
 {
     struct tm tm = {0};
@@ -140,10 +133,8 @@ static void not_now(char *out, size_t size, unsigned is_over,
 {
     char limit[DATE_BYTES];
     char clock[DATE_BYTES];
-    struct tm tm = {0};
-    int64_t now = now_s();
-    (void)ASN1_TIME_to_tm(t, &tm);
-    date(limit, (int64_t)timegm(&tm));
+    int64_t now = postbag__paho_now_s(CLOCK_REALTIME);
+    date(limit, postbag__paho_tls_seconds(t));
     date(clock, now);
     if (is_over && now >= CLOCK_IS_SET_S)
         (void)snprintf(out, size, "%s expired on %s; our clock says %s (UTC)",
@@ -213,7 +204,7 @@ void postbag__paho_tls_alert_text(
     if (is_ours && s->certificate == NULL)
         (void)snprintf(
             out, size, "the broker wants a client certificate; see cert_file");
-    else if (is_ours && s->own_end_s < now_s()) {
+    else if (is_ours && s->own_end_s < postbag__paho_now_s(CLOCK_REALTIME)) {
         date(end, s->own_end_s);
         (void)snprintf(out, size,
             "the broker refused our certificate: %s; it expired on %s (UTC)",

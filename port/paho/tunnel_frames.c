@@ -116,26 +116,23 @@ static unsigned received_code(const struct ws_reader *r)
 
 static const char *meaning(unsigned code)
 {
-    switch (code) {
-    case 1001:
-        return " (going away)";
-    case PROTOCOL_ERROR:
-        return " (protocol error)";
-    case 1003:
-        return " (unsupported data)";
-    case 1008:
-        return " (policy violation)";
-    case 1009:
-        return " (message too big)";
-    case 1011:
-        return " (server error)";
-    case 1012:
-        return " (restart)";
-    case 1013:
-        return " (try again later)";
-    default:
-        return "";
-    }
+    static const struct {
+        unsigned code;
+        const char *text;
+    } meanings[] = {
+        {1001, " (going away)"},
+        {PROTOCOL_ERROR, " (protocol error)"},
+        {1003, " (unsupported data)"},
+        {1008, " (policy violation)"},
+        {1009, " (message too big)"},
+        {1011, " (server error)"},
+        {1012, " (restart)"},
+        {1013, " (try again later)"},
+    };
+    for (size_t i = 0; i < sizeof(meanings) / sizeof(meanings[0]); i++)
+        if (meanings[i].code == code)
+            return meanings[i].text;
+    return "";
 }
 
 unsigned postbag__paho_ws_why(const struct ws_reader *r, char *out, size_t size)

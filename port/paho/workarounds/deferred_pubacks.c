@@ -15,7 +15,6 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "workarounds.h"
 
@@ -26,13 +25,6 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
  * a new connection can reuse the descriptor of a closed one that is still in the
  * list.  A search by descriptor must find the new connection. */
 static struct paho *connections;
-
-static int64_t now_s(void)
-{
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
-}
 
 /* Makes TCP acknowledge incoming data at once, so that the broker keeps sending and
  * more messages can be stored in one commit.
@@ -70,7 +62,7 @@ static int flush(struct paho *t)
     size_t gone = sent < 0 ? due : (size_t)sent;
     d->start += gone;
     d->allowed -= gone;
-    d->written_s = now_s();
+    d->written_s = postbag__paho_now_s(CLOCK_MONOTONIC);
     return gone == due ? POSTBAG_OK : POSTBAG_EAGAIN;
 }
 
@@ -109,11 +101,11 @@ static void keep_alive(struct paho *t)
     static const unsigned char ping[] = {0xc0, 0};
     struct deferred_pubacks *d = &t->deferred;
     if (d->end - d->start <= PUBACK_BYTES || is_puback_midway(d) ||
-        now_s() - d->written_s < PING_AFTER_S)
+        postbag__paho_now_s(CLOCK_MONOTONIC) - d->written_s < PING_AFTER_S)
         return;
     if (send(t->fd, ping, sizeof(ping), MSG_DONTWAIT | MSG_NOSIGNAL) == 1)
         (void)shutdown(t->fd, SHUT_RDWR);
-    d->written_s = now_s();
+    d->written_s = postbag__paho_now_s(CLOCK_MONOTONIC);
 }
 
 /* Returns the total length of the parts, and copies the first four bytes to
@@ -151,7 +143,7 @@ static ssize_t write_packet(
     ssize_t written = postbag__paho_guarded_writev(fd, parts, count);
     if (written > 0) {
         d->is_paho_midway = (size_t)written < total;
-        d->written_s = now_s();
+        d->written_s = postbag__paho_now_s(CLOCK_MONOTONIC);
         (void)flush(t);
     }
     return written;
@@ -198,8 +190,9 @@ int postbag__paho_deferral_begin(struct paho *t)
     if (!t->defers_pubacks)
         return POSTBAG_OK;
     pthread_mutex_lock(&lock);
-    t->deferred = (struct deferred_pubacks){
-        .next = connections, .is_listed = 1, .written_s = now_s()};
+    t->deferred = (struct deferred_pubacks){.next = connections,
+        .is_listed = 1,
+        .written_s = postbag__paho_now_s(CLOCK_MONOTONIC)};
     connections = t;
     pthread_mutex_unlock(&lock);
     return postbag__paho_write_guard_divert(t->paho_fd, on_writev);

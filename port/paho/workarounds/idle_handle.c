@@ -19,8 +19,6 @@
  *
  * Call these functions with the lock of handles.c held.
  */
-#include <string.h>
-
 #include "workarounds.h"
 
 static MQTTAsync idle_handle;

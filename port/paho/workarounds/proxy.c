@@ -17,7 +17,6 @@
  *   name.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "workarounds.h"
 

@@ -13,8 +13,6 @@
  * If a PUBACK arrives in pieces, its code is missed, and it counts as a plain
  * success.
  */
-#include <string.h>
-
 #include "workarounds.h"
 
 #define NO_MATCHING_SUBSCRIBERS 0x10

@@ -16,7 +16,6 @@
  *   swallows the PUBACK.  end_diversion then sends the PINGREQs.
  */
 #include <fcntl.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
