@@ -270,8 +270,7 @@ static void print_json(const struct bench *b)
     json_number(&j, "per_day", b->per_day);
     json_wear(&j, "state_alone", &b->alone);
     json_wear(&j, "with_message", &b->both);
-    json_close(&j, '}');
-    (void)putchar('\n');
+    json_end(&j, '}');
 }
 
 static void print_line(

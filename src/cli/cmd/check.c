@@ -12,13 +12,11 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/chosen_ram.h"
 #include "base/lesser.h"
-#include "cmd/cmd.h"
+#include "common/fstab.h"
 #include "common/mark.h"
 #include "common/when.h"
 #include "mqtt/link_certificate.h"
@@ -156,29 +154,11 @@ static void check_messages(struct check *c, const struct report *r)
  * reports through its state file, which may be on the same file system. */
 static int is_file_system_read_only(const char *path)
 {
-    FILE *mounts = fopen("/proc/self/mountinfo", "re");
-    struct stat info;
-    char wanted[32] = "";
-    char device[32];
-    char options[256];
-    char *line = NULL;
-    size_t size = 0;
-    int is_read_only = 0;
+    char options[PATH_MAX];
 
-    if (mounts == NULL)
-        return 0;
-    if (stat(path, &info) == 0)
-        (void)snprintf(wanted, sizeof(wanted), "%u:%u", major(info.st_dev),
-            minor(info.st_dev));
-    while (getline(&line, &size, mounts) > 0)
-        if (sscanf(line, "%*s %*s %31s", device) == 1 &&
-            strcmp(device, wanted) == 0 &&
-            sscanf(strrchr(line, ' '), "%255s", options) == 1)
-            is_read_only = strncmp(options, "ro", 2) == 0 ||
-                           strstr(options, ",emergency_ro") != NULL;
-    free(line);
-    (void)fclose(mounts);
-    return is_read_only;
+    return fstab_options(path, options) &&
+           (strncmp(options, "ro", 2) == 0 ||
+               strstr(options, ",emergency_ro") != NULL);
 }
 
 static void check_live(struct check *c, const struct report *r)

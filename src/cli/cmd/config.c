@@ -39,8 +39,7 @@ int cli_print_config(const struct args *args)
         json_open(&j, NULL, '{');
         json_text(&j, "name", name);
         json_text(&j, "db", db);
-        json_close(&j, '}');
-        (void)putchar('\n');
+        json_end(&j, '}');
     } else if (wants_name && wants_db) {
         (void)printf("name  %s\ndb    %s\n", name, db);
     } else {

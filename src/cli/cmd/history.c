@@ -253,11 +253,8 @@ int cli_purge(const struct args *args)
         count += deleted;
     } while (err == POSTBAG_OK && deleted >= PART);
     progress_end();
-    if (err != POSTBAG_OK)
-        code = cli_undone("stopped", "run purge again to delete the rest",
-            postbag_admin_fault(a));
+    code = cli_finish(a, err, "stopped", "run purge again to delete the rest");
     (void)printf("%jd deleted\n", count);
-    postbag_admin_close(a);
     return code;
 }
 

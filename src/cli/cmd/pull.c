@@ -119,8 +119,7 @@ static void print_json(const struct postbag_command *cmd)
     put_if_text(&j, "payload", cmd->payload, cmd->payload_len);
     json_bytes(
         &j, "payload_base64", base64_print, cmd->payload, cmd->payload_len);
-    json_close(&j, '}');
-    (void)putchar('\n');
+    json_end(&j, '}');
 }
 
 static int save_payload(const char *path, const struct postbag_command *cmd)

@@ -146,8 +146,7 @@ static int salvage(const struct args *args, struct postbag_salvaged *s,
             sum_json(&j, s);
         else
             json_text(&j, "error", why->text);
-        json_close(&j, '}');
-        (void)putchar('\n');
+        json_end(&j, '}');
     } else if (err == POSTBAG_OK) {
         sum_plain(s);
     }

@@ -607,8 +607,7 @@ static void survey_json(const struct survey *s)
         dest_json(&j, &s->dests[i]);
     json_close(&j, ']');
     json_text(&j, "damage", s->damage[0] == '\0' ? NULL : s->damage);
-    json_close(&j, '}');
-    (void)fputc('\n', stdout);
+    json_end(&j, '}');
 }
 
 int cli_status(const struct args *args)

@@ -27,10 +27,8 @@ void detail_begin(struct detail *d)
 
 void detail_end(struct detail *d)
 {
-    if (!d->is_json)
-        return;
-    json_close(&d->json, '}');
-    (void)fputc('\n', d->json.to);
+    if (d->is_json)
+        json_end(&d->json, '}');
 }
 
 /* ---- fields ------------------------------------------------------------ */

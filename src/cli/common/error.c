@@ -44,22 +44,6 @@ int cli_errno(int exit_code, const char *what)
     return cli_error(exit_code, "%s: %s", what, why);
 }
 
-static int exit_of(int err)
-{
-    switch (err) {
-    case POSTBAG_EINVAL:
-        return CLI_USAGE;
-    case POSTBAG_ENOTFOUND:
-        return CLI_NOT_FOUND;
-    case POSTBAG_EBUSY:
-        return CLI_LOCKED;
-    case POSTBAG_EREFUSED:
-        return CLI_REFUSED;
-    default:
-        return CLI_ERROR;
-    }
-}
-
 int cli_is_no_database(const struct postbag_fault *fault)
 {
     return strstr(fault->text, "not a database") != NULL;
@@ -84,8 +68,8 @@ int cli_fail(const char *what, const struct postbag_fault *fault)
             "%s: locked by another process: try a longer --wait, or stop a "
             "process that uses option single_process",
             what);
-    return cli_error(
-        exit_of(fault->code), "%s: %s%s", what, fault->text, cli_advice(fault));
+    int code = fault->code == 0 ? CLI_ERROR : cli_exit_code(fault->code);
+    return cli_error(code, "%s: %s%s", what, fault->text, cli_advice(fault));
 }
 
 int cli_undone(

@@ -21,6 +21,25 @@ enum exit_code {
 /* `postbag check` returns these Nagios exit codes instead of enum exit_code. */
 enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 
+/* Convert the result of a library function to an exit code. */
+static inline int cli_exit_code(int err)
+{
+    switch (err) {
+    case POSTBAG_OK:
+        return CLI_OK;
+    case POSTBAG_EINVAL:
+        return CLI_USAGE;
+    case POSTBAG_ENOTFOUND:
+        return CLI_NOT_FOUND;
+    case POSTBAG_EBUSY:
+        return CLI_LOCKED;
+    case POSTBAG_EREFUSED:
+        return CLI_REFUSED;
+    default:
+        return CLI_ERROR;
+    }
+}
+
 /* Set the prefix of error lines, such as "postbag put".  `name` is not copied. */
 void cli_set_name(const char *name);
 

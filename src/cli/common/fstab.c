@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 /* Set `out` to the longest mount point that contains `path`, or to "".  `table`
  * is a file in the format of /etc/fstab. */
@@ -48,4 +50,31 @@ int fstab_is_unmounted(const char *path, char point[PATH_MAX])
     memcpy(real + len, "/", 2);
     find_point("/proc/self/mounts", real, mounted);
     return strlen(mounted) != len;
+}
+
+/* In each line of mountinfo, the third field is the device and the last has the
+ * options. */
+int fstab_options(const char *path, char out[PATH_MAX])
+{
+    struct stat info;
+    char wanted[32];
+    char device[32];
+    char *line = NULL;
+    size_t size = 0;
+    int is_found = 0;
+    FILE *mounts =
+        stat(path, &info) == 0 ? fopen("/proc/self/mountinfo", "re") : NULL;
+
+    if (mounts == NULL)
+        return 0;
+    (void)snprintf(wanted, sizeof(wanted), "%u:%u", major(info.st_dev),
+        minor(info.st_dev));
+    while (!is_found && getline(&line, &size, mounts) > 0)
+        is_found = sscanf(line, "%*s %*s %31s", device) == 1 &&
+                   strcmp(device, wanted) == 0;
+    if (is_found)
+        (void)snprintf(out, PATH_MAX, "%s", strrchr(line, ' ') + 1);
+    free(line);
+    (void)fclose(mounts);
+    return is_found;
 }

@@ -6,7 +6,7 @@
 
 static int is_shown, is_colored;
 
-void mark_print(enum mark mark, int has_color)
+void mark_print(enum mark mark)
 {
     static const struct {
         const char *text, *color;
@@ -17,7 +17,7 @@ void mark_print(enum mark mark, int has_color)
         [MARK_FAIL] = {"[FAIL]", "dead"},
     };
 
-    has_color = has_color && mark != MARK_NONE;
+    int has_color = is_colored && mark != MARK_NONE;
     (void)printf("%s%s%s ", out_color(has_color, marks[mark].color),
         marks[mark].text, out_color_end(has_color));
 }
@@ -31,7 +31,7 @@ void mark_lines(const struct args *args)
 void mark_line(enum mark mark)
 {
     if (is_shown)
-        mark_print(mark, is_colored);
+        mark_print(mark);
 }
 
 int mark_is_shown(void)

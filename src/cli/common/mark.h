@@ -11,8 +11,8 @@
 enum mark { MARK_NONE, MARK_OK, MARK_WARN, MARK_FAIL };
 
 /* Prints a status mark such as "[ ok ]" to stdout.  All marks have the same
- * width. */
-void mark_print(enum mark mark, int has_color);
+ * width.  mark_lines decides whether they have colour. */
+void mark_print(enum mark mark);
 
 /* Make mark_line print marks from now on, if stdout is a terminal. */
 void mark_lines(const struct args *args);

@@ -154,6 +154,12 @@ void json_close(struct json *j, char bracket)
     j->is_first = 0;
 }
 
+void json_end(struct json *j, char bracket)
+{
+    json_close(j, bracket);
+    (void)fputc('\n', j->to);
+}
+
 void json_text_n(struct json *j, const char *name, const char *text, size_t len)
 {
     put_name(j, name);

@@ -49,6 +49,8 @@ struct json {
  * it prints an array element or the whole document instead. */
 void json_open(struct json *j, const char *name, char bracket);
 void json_close(struct json *j, char bracket);
+/* Closes the whole document and ends its line. */
+void json_end(struct json *j, char bracket);
 /* Prints null if text is NULL. */
 void json_text(struct json *j, const char *name, const char *text);
 void json_text_n(

@@ -174,8 +174,6 @@ void rows_end(struct rows *r, int is_ok)
     if (is_ok)
         begin(r);
     rows_flush(r);
-    if (r->format != FORMAT_JSON || !r->is_begun)
-        return;
-    json_close(&r->json, ']');
-    (void)fputc('\n', stdout);
+    if (r->format == FORMAT_JSON && r->is_begun)
+        json_end(&r->json, ']');
 }

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "common/error.h"
-#include "config/config_read.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/no_proxy.h"
@@ -72,7 +71,7 @@ int config_check(const struct config *c)
         code = config_for(c, is_pattern ? "x" : "", &one);
     if (code == CLI_OK) {
         no_proxy_apply(one.mqtt.uri);
-        code = config_exit_code(ini_check_options(&one));
+        code = cli_exit_code(ini_check_options(&one));
     }
     if (code == CLI_OK)
         code = forwards_check(&one);

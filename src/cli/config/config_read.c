@@ -6,24 +6,10 @@
 #include "config/rules.h"
 #include "ini/reader.h"
 
-int config_exit_code(int err)
-{
-    switch (err) {
-    case POSTBAG_OK:
-        return CLI_OK;
-    case POSTBAG_EINVAL:
-        return CLI_USAGE;
-    case POSTBAG_ENOTFOUND:
-        return CLI_NOT_FOUND;
-    default:
-        return CLI_ERROR;
-    }
-}
-
 static void print_line(void *ctx, const struct postbag_log_line *line)
 {
     (void)ctx;
-    (void)cli_error(config_exit_code(line->code), "%s", line->text);
+    (void)cli_error(cli_exit_code(line->code), "%s", line->text);
 }
 
 static const struct ini_reader for_relay = {.log = print_line,
@@ -32,7 +18,7 @@ static const struct ini_reader for_relay = {.log = print_line,
 
 int config_read(struct config *out, const char *path)
 {
-    return config_exit_code(ini_read(out, path, &for_relay));
+    return cli_exit_code(ini_read(out, path, &for_relay));
 }
 
 int config_read_location(struct config *out, const char *path, int needs_name)
@@ -40,7 +26,7 @@ int config_read_location(struct config *out, const char *path, int needs_name)
     const struct ini_reader reader = {
         .log = print_line, .is_location = 1, .needs_name = needs_name};
 
-    return config_exit_code(ini_read(out, path, &reader));
+    return cli_exit_code(ini_read(out, path, &reader));
 }
 
 int config_of_args(struct config *out, const struct args *args)
@@ -73,5 +59,5 @@ int config_fail(
 {
     if (config_line_of(c, why) == 0)
         return cli_fail(what, why);
-    return config_exit_code(config_report_fault(c, what, why));
+    return cli_exit_code(config_report_fault(c, what, why));
 }

@@ -21,8 +21,4 @@ int config_of_args(struct config *out, const struct args *args);
 int config_fail(
     const struct config *c, const char *what, const struct postbag_fault *why);
 
-/* Convert the result of a configuration function such as ini_read to an exit
- * code. */
-int config_exit_code(int err);
-
 #endif

@@ -13,6 +13,7 @@
 #include <sys/sysmacros.h>
 
 #include "base/lesser.h"
+#include "common/fstab.h"
 #include "common/mark.h"
 
 enum {
@@ -47,38 +48,16 @@ static int has_journal(dev_t device)
 }
 
 /* Return the seconds between two commits of the file system's journal.  Returns
- * 0 if the device is mounted with lazytime, or is not in mountinfo.  In each
- * line of mountinfo, the third field is the device and the last has the
- * options. */
-static long commit_interval_s(dev_t device)
+ * 0 if the device is mounted with lazytime, or is not in mountinfo. */
+static long commit_interval_s(const char *path)
 {
-    FILE *file = fopen("/proc/self/mountinfo", "re");
-    char wanted[32];
-    char *line = NULL;
-    size_t size = 0;
-    long seconds = 0;
+    char options[PATH_MAX];
 
-    if (file == NULL)
+    if (!fstab_options(path, options) || strstr(options, ",lazytime") != NULL)
         return 0;
-    (void)snprintf(
-        wanted, sizeof(wanted), "%u:%u", major(device), minor(device));
-    while (getline(&line, &size, file) > 0) {
-        char found[sizeof(wanted)];
-
-        if (sscanf(line, "%*s %*s %31s", found) != 1 ||
-            strcmp(found, wanted) != 0)
-            continue;
-        const char *options = strrchr(line, ' ');
-        const char *commit = strstr(options, ",commit=");
-        if (strstr(options, ",lazytime") == NULL)
-            seconds = commit == NULL
-                          ? DEFAULT_COMMIT_S
+    const char *commit = strstr(options, ",commit=");
+    return commit == NULL ? DEFAULT_COMMIT_S
                           : strtol(strchr(commit, '=') + 1, NULL, 10);
-        break;
-    }
-    free(line);
-    (void)fclose(file);
-    return seconds;
 }
 
 void lazytime_advise(const char *path)
@@ -89,7 +68,7 @@ void lazytime_advise(const char *path)
     if (stat(path, &info) != 0 || statvfs(path, &disk) != 0 ||
         !has_journal(info.st_dev))
         return;
-    long interval_s = commit_interval_s(info.st_dev);
+    long interval_s = commit_interval_s(path);
     if (interval_s == 0)
         return;
     double bytes = (double)JOURNAL_BLOCKS * (double)disk.f_bsize /

@@ -36,7 +36,7 @@ void steps_set(
     va_end(args);
     if (!s->prints)
         return;
-    mark_print(mark, s->has_color);
+    mark_print(mark);
     out_line(stdout, "%s: %s", names[step].label, r->text);
     (void)fflush(stdout);
 }

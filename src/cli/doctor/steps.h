@@ -23,11 +23,10 @@ enum step {
     STEP_COUNT
 };
 
-/* The caller sets the first three fields and zeroes the rest. */
+/* The caller sets the first two fields and zeroes the rest. */
 struct steps {
     const struct config *config;
     int prints; /* print each result as soon as it is known */
-    int has_color;
     struct step_result {
         int is_done;
         enum mark mark;

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "common/error.h"
-#include "config/config_read.h"
 #include "ini/ini_line.h"
 #include "ini/reader.h"
 #include "postbag/linux.h"
@@ -397,7 +396,7 @@ int file_try(const struct plan *p, struct config *out)
     int code = write_draft(&draft, path);
     if (code != CLI_OK)
         return code;
-    code = config_exit_code(ini_read(out, path, &reader));
+    code = cli_exit_code(ini_read(out, path, &reader));
     out->path = p->config;
     (void)unlink(path);
     return code == CLI_OK ? check_values(&draft, out) : code;

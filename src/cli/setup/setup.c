@@ -12,7 +12,6 @@
 
 #include "common/error.h"
 #include "common/fstab.h"
-#include "config/config_read.h"
 #include "doctor/probe.h"
 #include "ini/check.h"
 #include "ini/production.h"
@@ -29,7 +28,6 @@ struct setup {
     /* The planned configuration, parsed as the relay will parse it.  It is used
      * to test the broker.  Receipts are always on in this copy. */
     struct config config;
-    int has_color;
     int may_fall_back; /* MQTT 3.1.1 may be tried if MQTT 5 fails */
 };
 
@@ -75,8 +73,7 @@ static int test_broker(const struct setup *s)
     static struct steps steps;
     struct login login;
 
-    steps = (struct steps){
-        .config = &s->config, .prints = 1, .has_color = s->has_color};
+    steps = (struct steps){.config = &s->config, .prints = 1};
     probe_login(&s->config, &login);
     /* Try MQTT 5 a second time before falling back.  Otherwise a connection
      * that closed by chance would make setup configure MQTT 3.1.1
@@ -160,8 +157,7 @@ static int prepare(struct setup *s, const struct args *args)
         code = storage_make_folders(p->config, NULL);
     if (code == CLI_OK)
         code = file_try(p, &s->config);
-    return code == CLI_OK ? config_exit_code(ini_check_options(&s->config))
-                          : code;
+    return code == CLI_OK ? cli_exit_code(ini_check_options(&s->config)) : code;
 }
 
 static int test(struct setup *s)
@@ -169,7 +165,7 @@ static int test(struct setup *s)
     int code = as_owner(s, test_broker);
 
     if (code == NO_MQTT_5) {
-        mark_print(MARK_WARN, s->has_color);
+        mark_print(MARK_WARN);
         (void)puts("MQTT 5: the broker does not accept it; trying MQTT 3.1.1");
         s->plan.is_mqtt_311 = 1;
         s->config.mqtt.mqtt_version = 4;
@@ -190,7 +186,7 @@ static int create_database(const struct setup *s)
         code = as_owner(s, make_database);
     if (code != CLI_OK)
         return code;
-    mark_print(MARK_OK, s->has_color);
+    mark_print(MARK_OK);
     (void)printf("database: %s %s, with room for a backlog of %s\n",
         is_new ? "created" : "kept", p->db, AS_BYTES(p->max_bytes));
     return CLI_OK;
@@ -207,7 +203,7 @@ static int create_file(const struct setup *s)
 
     if (code != CLI_OK)
         return code;
-    mark_print(MARK_OK, s->has_color);
+    mark_print(MARK_OK);
     (void)printf("configuration: wrote %s%s\n", s->plan.config,
         s->plan.is_fleet ? naming[s->plan.name_source] : "");
     (void)fflush(stdout);
@@ -224,11 +220,10 @@ int cli_setup(const struct args *args)
 
     (void)umask(022); /* the relay's user must be able to enter new folders */
     mark_lines(args);
-    s.has_color = out_has_color(args);
     s.may_fall_back = args->mqtt_version == NULL;
     int code = prepare(&s, args);
     if (code == CLI_OK && args->offline) {
-        mark_print(MARK_NONE, s.has_color);
+        mark_print(MARK_NONE);
         (void)puts("broker: not tested; later, run postbag doctor --config "
                    "FILE --end-to-end");
     } else if (code == CLI_OK) {
