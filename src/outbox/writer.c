@@ -280,6 +280,10 @@ int postbag__writer_check_transaction(
         postbag__rollback(&w->db);
     if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
         return err;
+    /* If the caller has mixed up two writers, advising a begin would mislead. */
+    if (postbag__open_writers_check_deadlock(&w->listed, &w->db.fault) !=
+        POSTBAG_OK)
+        return w->db.fault.code = POSTBAG_ENOTXN;
     return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
         "%s needs an open transaction: postbag_begin or your own BEGIN "
         "IMMEDIATE",

@@ -87,6 +87,8 @@ static int store(const char *sql)
 static enum postbag_outcome begin_again(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
+    assert_int_equal(postbag_put_text(writer, "t", "x"), POSTBAG_ENOTXN);
+    assert_has(postbag_writer_fault(writer)->text, "that it is given");
     assert_int_equal(postbag_begin(w), POSTBAG_ESTATE);
     assert_int_equal(store(""), POSTBAG_EBUSY);
     return handle(ctx, cmd, w);
