@@ -7,22 +7,22 @@
 #include "base/utf8.h"
 #include "postbag/postbag.h"
 
-/* While a handler runs, its command's field `reason` points to one of these. */
-struct rejection {
-    char reason[POSTBAG_REASON_MAX + 1]; /* for the sender, or "" */
-    /* Set if Postbag has decided, not the handler.  The reply's status is then
-     * "failed", so the dead command stays a problem. */
-    unsigned char is_failure;
-};
+/* A command's field `reason` holds the text for the sender.  If that is empty, the
+ * next byte is set if Postbag has decided, not the handler.  The reply's status is
+ * then "failed", so the dead command stays a problem.  The flag lies within the
+ * buffer, because an application's unit test may supply its own. */
+static inline int rejection_is_failure(const char *reason)
+{
+    return reason[0] == '\0' && reason[1] != 0;
+}
 
 static inline enum postbag_outcome rejection_set(
     const struct postbag_command *cmd, const char *reason, int is_failure)
 {
     if (cmd != NULL && POSTBAG__HAS(struct postbag_command, cmd, reason)) {
-        struct rejection *r = (void *)cmd->reason;
-
-        postbag__printable(r->reason, sizeof(r->reason), reason);
-        r->is_failure = is_failure != 0;
+        postbag__printable(cmd->reason, POSTBAG_REASON_MAX + 1, reason);
+        if (cmd->reason[0] == '\0')
+            cmd->reason[1] = (char)is_failure;
     }
     return POSTBAG_REJECT;
 }

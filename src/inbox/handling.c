@@ -27,6 +27,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/rejection.h"
 #include "base/utf8.h"
 #include "db/write_turn.h"
 #include "inbox/inbox_room.h"
@@ -214,8 +215,9 @@ static const char *status_of(const struct outcome *o)
 {
     if (o->status != NULL)
         return o->status;
-    return o->is == POSTBAG_REJECT && !o->rejection.is_failure ? "rejected"
-                                                               : "failed";
+    return o->is == POSTBAG_REJECT && !rejection_is_failure(o->reason)
+               ? "rejected"
+               : "failed";
 }
 
 /* Puts the reply to a dead command.  The put can fail, for example if the topic is
@@ -225,7 +227,7 @@ static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
     int err = postbag__reply_dead(h->writer, row->arrival, status_of(o),
-        o->is == POSTBAG_REJECT ? o->rejection.reason : "");
+        o->is == POSTBAG_REJECT ? o->reason : "");
 
     if (err == POSTBAG_OK)
         return err;
@@ -353,7 +355,7 @@ static struct outcome call_handler(struct handling *h,
     struct postbag_command command = row->command;
     const struct postbag_fault *fault;
 
-    command.reason = (char *)&o.rejection;
+    command.reason = o.reason;
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
     postbag__guard_note_write_lock(&h->writer->db);
     check_foreign_keys(h, consumer);
@@ -375,8 +377,8 @@ static struct outcome call_handler(struct handling *h,
         (void)postbag__fail(&o.why, POSTBAG_ENOTXN,
             "the transaction was rolled back while the handler ran%s%s",
             fault->code == POSTBAG_OK ? "" : ": ", fault->text);
-    } else if (o.is == POSTBAG_REJECT && o.rejection.reason[0] != '\0') {
-        postbag__printable(o.why.text, sizeof(o.why.text), o.rejection.reason);
+    } else if (o.is == POSTBAG_REJECT && o.reason[0] != '\0') {
+        postbag__printable(o.why.text, sizeof(o.why.text), o.reason);
     } else if (o.is != POSTBAG_DONE && fault->code != POSTBAG_OK) {
         o.why = *fault;
     } else if (o.is == POSTBAG_RETRY && postbag__db_last(&h->db) < 0) {
@@ -444,9 +446,8 @@ static void explain_slow(const struct consumer *consumer, struct outcome *o)
                            ? consumer->slow_error(consumer->ctx)
                            : NULL;
 
-    if (text == NULL && o->is == POSTBAG_REJECT &&
-        o->rejection.reason[0] != '\0')
-        text = o->rejection.reason;
+    if (text == NULL && o->is == POSTBAG_REJECT && o->reason[0] != '\0')
+        text = o->reason;
     if (text == NULL)
         text = o->is == POSTBAG_REJECT ? "the slow part rejected the command"
                                        : "the slow part asked for another try";
@@ -510,7 +511,7 @@ static int handle_slow(
 
     if (err != POSTBAG_OK)
         return postbag__fail(&h->db.fault, err, "no memory for a command");
-    copy.reason = (char *)&o.rejection;
+    copy.reason = o.reason;
     leave_gate(h);
     assert(!postbag__in_transaction(&h->db));
     /* If `slow` has an effect outside the database, the attempt was counted on disk

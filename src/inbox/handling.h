@@ -24,7 +24,6 @@
 #define POSTBAG_SRC_HANDLING_H
 
 #include "base/arena.h"
-#include "base/rejection.h"
 #include "db/db.h"
 #include "inbox/inbox_config.h"
 #include "inbox/inbox_store.h"
@@ -39,7 +38,7 @@ struct outcome {
     /* The status for the reply if the command is dead; NULL for the default. */
     const char *status;
     int is_silent; /* send no reply, even if the command is dead */
-    struct rejection rejection;
+    char reason[POSTBAG_REASON_MAX + 1]; /* see base/rejection.h */
 };
 
 /* A consumer's `slow` function may have an effect outside the database.  Its

@@ -256,6 +256,19 @@ CASE(test_only_the_handlers_own_rejections_need_no_action)
     assert_int_equal(counts.inbox_answered, 2);
 }
 
+CASE(test_rejection_stays_within_the_buffer_of_a_hand_made_command)
+{
+    char bytes[POSTBAG_REASON_MAX + 2];
+    const struct postbag_command cmd = {
+        .struct_size = sizeof(cmd), .reason = bytes};
+
+    (void)d;
+    memset(bytes, 'x', sizeof(bytes));
+    assert_int_equal(postbag_reject(&cmd, "no"), POSTBAG_REJECT);
+    assert_string_equal(bytes, "no");
+    assert_int_equal(bytes[POSTBAG_REASON_MAX + 1], 'x');
+}
+
 int main(void)
 {
     return run_cases();
