@@ -123,9 +123,9 @@ static int choose(struct retry *r, const struct row *row)
             g->topic = postbag__outbox_hash(g->row.topic);
         g->row.retain = 0;
     }
-    /* A lower lane may be paused. */
+    /* The bulk lane may be paused. */
     return g->row.seq != 0 && g->row.seq != row->seq && g->sends < MAX_SENDS &&
-           g->row.priority >= row->priority &&
+           g->row.priority >= r->held->pauses->bulk_waits &&
            strcmp(g->row.topic, row->topic) == 0 &&
            strcmp(g->row.key, row->key) == 0 && !is_sent_above_cursor(r, key);
 }
@@ -173,9 +173,10 @@ static int count_try(struct retry *r, const struct row *row, int is_suspect)
 
     if (found < 0)
         return found;
-    /* Two waiting rows share an entry, or each would reset the other's count. */
+    /* Two waiting rows share an entry, or each would reset the other's count.  A
+     * suspect from an earlier run gets one try less, because all runs may be short. */
     if (!owner.is_live)
-        *tries = (struct tries){.seq = row->seq};
+        *tries = (struct tries){row->seq, is_suspect && g->lost_seq == 0};
     if (++tries->count > MOST_TRIES)
         return 1;
     int64_t left = (is_suspect ? FEWEST_TRIES : !g->is_due) +

@@ -116,6 +116,48 @@ CASE(test_no_repeat_follows_a_newer_message_of_the_key_with_another_priority)
     assert_int_equal(broker.accepted, 6);
 }
 
+CASE(test_alarms_pass_a_bad_one_that_follows_a_reading_of_their_key)
+{
+    relay_open(&b->r);
+    put(b, 2, "'gw/t', 'k', i % 2");
+    run_seconds(b, 2);
+    broker.poison = 3;
+    put(b, 3, "'gw/t', 'k', 1");
+    run_seconds(b, 120);
+    assert_int_equal(broker.stale, 0);
+    assert_int_equal(broker.accepted, 4);
+}
+
+/* Puts a bad reading between good ones.  The relay then runs only briefly, every
+ * quarter of an hour. */
+static void pass_in_short_runs(struct bench *b, int runs, int seconds)
+{
+    broker.first_bad = 2;
+    broker.bad_count = 1;
+    put(b, 4, READING);
+    for (int i = 0; i < runs && broker.accepted < 3; i++) {
+        relay_open(&b->r);
+        run_seconds(b, seconds);
+        relay_close(&b->r);
+        sim_pass_ms(&b->w.sim, 900000);
+        reinit(b);
+    }
+    assert_int_equal(broker.stale, 0);
+    assert_int_equal(broker.accepted, 3);
+}
+
+CASE(test_short_runs_get_past_a_message_that_the_broker_hangs_up_on)
+{
+    broker.manner = HANGS_UP;
+    pass_in_short_runs(b, 5, 7);
+}
+
+CASE(test_short_runs_get_past_a_message_that_the_broker_refuses)
+{
+    broker.manner = REFUSES;
+    pass_in_short_runs(b, 16, 2);
+}
+
 CASE(test_bad_message_that_blocks_nothing_is_dead_in_the_end)
 {
     broker.poison = 2;
