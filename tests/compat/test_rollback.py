@@ -127,6 +127,28 @@ class DiscardedTopic040(DiscardedTopic):
     knows_requests = False
 
 
+class DiscardedRows(Case):
+    options = {"keep_s": 3600}
+
+    def test_discards_are_remembered_while_the_old_release_runs(self):
+        self.begin()
+        self.start_consumer(self.mosquitto)
+        strict = self.broker(name="strict", lines=["message_size_limit 50"])
+        self.expected.remove(self.put(60))
+        relay = self.start(rig.COMMAND, strict.uri())
+        rig.wait_for(lambda: self.status()["dead"], "the message is dead")
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.ok("dead discard", "--seq", "1", "--yes")
+        self.take_over(self.old, self.put)
+        self.assertEqual(self.db.rows("SELECT lo, hi FROM outbox_discarded"),
+                         [(1, 1)])
+        for build in (self.old, rig.COMMAND):
+            self.ok_with(build, "replay", "--from", "1")
+            self.assertEqual(self.status()["held"], len(self.expected))
+            self.take_over(build, self.put)
+        self.assertEqual(set(self.received()), self.expected)
+
+
 class NameAndReason(Case):
     old_reason = "too much"  # in the reply that the old relay sends
     stored_replies = 2  # releases before 0.7.0 do not store theirs
