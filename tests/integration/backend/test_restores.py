@@ -213,8 +213,8 @@ class Rules(test_remote.Verbs):
 
     def test_unsent_messages_and_a_tested_board_raise_no_alarm(self):
         early, late = self.board("early"), self.board("late")
-        self.sql("UPDATE postbag_answering SET heartbeat_ms = {now}")
         self.start_worker()
+        self.sql("UPDATE postbag_break SET heartbeat_ms = noted_ms - 1000")
         early.skip(4)
         early.report()
         late.send()
@@ -224,6 +224,16 @@ class Rules(test_remote.Verbs):
         for board in early, late, tested:
             board.send()
         self.assertEqual(self.problems(), dict.fromkeys(self.boards, []))
+
+    def test_held_message_on_its_way_is_no_certain_loss(self):
+        a = self.board("a")
+        self.start_worker()
+        held = a.put()
+        a.send()
+        self.receive(samples.health(delivered=a.delivered, unconfirmed=1))
+        self.assertEqual(self.problems(), {"a": ["may_lack"]})
+        a.deliver([held], held - 1)
+        self.assertEqual(self.problems(), {"a": []})
 
     def test_partial_resend_leaves_the_problem_and_a_whole_one_ends_it(self):
         a = self.board("a")

@@ -17,6 +17,7 @@ OPTIONS = """receipt_topic = gw/{name}/receipts
 receipt_s = 1
 receipt_window = 16
 ack_delay_ms = 50
+health_interval_s = 5
 keep_s = 7d"""
 
 
@@ -61,7 +62,7 @@ class Board:
 
     def is_confirmed(self):
         status, = json.loads(self.call("status", "-o", "json"))["destinations"]
-        return not status["pending"] + status["unconfirmed"]
+        return status["pending"] + status["unconfirmed"] <= status["held"]
 
 
 class Case(test_settings.Case):
@@ -148,6 +149,27 @@ class Sqlite(Case):
         self.recover("--dismiss=purged", 0)
         self.recover("--wait", 0)
         self.wait_rows("postbag_request WHERE name = 'resend'", 6)
+
+    def test_unsent_messages_during_a_restart_are_no_loss(self):
+        Path("acl").write_text("topic readwrite gw/#\n")
+        self.mosquitto = self.broker(lines=("acl_file acl",))
+        worker = self.run_worker()
+        board = Board(self, "a")
+        self.send(1, board)
+        worker.end()
+        board.relay.end()
+        for words in ("refused", "gw/a/t --ttl=1ms", "gw/a/t --coalesce=t"):
+            for _ in range(2):
+                board.call("put", *words.split(), "-m", "x")
+        self.run_worker()
+        board.start()
+
+        def is_explained():
+            self.send(1, board)
+            self.assertEqual(self.sql("SELECT * FROM postbag_gap"), [])
+            return self.sql("SELECT 1 FROM postbag_mark WHERE floor > 7"
+                            ) and not self.losses()
+        rig.wait_for(is_explained, "the gap is explained", interval=0.5)
 
 
 class Postgresql(Sqlite):

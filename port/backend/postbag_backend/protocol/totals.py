@@ -15,17 +15,18 @@ class Totals(NamedTuple):
     unsent: int  # dropped, dead or held; a floor passes these too
     settled: int  # unsent or delivered
     pending: int
+    unconfirmed: int
 
 
 def read(health: str | None) -> Totals:
     """The totals of a stored report."""
     report = control.members((health or "{}").encode())
-    pending, delivered, *unsent = [
+    pending, unconfirmed, delivered, *unsent = [
         count if type(count) is int and 0 < count < MAX_COUNT else 0
         for count in map(report.get, (
-            "pending", "delivered", "dropped", "dead", "held"))]
+            "pending", "unconfirmed", "delivered", "dropped", "dead", "held"))]
     return Totals(time_ms(report), sum(unsent), delivered + sum(unsent),
-                  pending)
+                  pending, unconfirmed)
 
 
 def time_ms(report: dict[str, Any]) -> int:

@@ -79,6 +79,8 @@ def judge(db: Database, names: list[str]) -> None:
             _end(db, name, outbox)
             db.run(PASS, name)
             continue
+        if _count(missing) <= excused + report.unconfirmed:
+            continue  # Held messages may be on their way.
         db.run(f"UPDATE postbag_loss SET verdict = ?, excused = ? {ONE}",
                POSSIBLE, excused, name, outbox)
         if not usual_gap:
