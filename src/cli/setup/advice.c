@@ -25,11 +25,11 @@ static const char cost_of_mqtt_311[] =
 
 static const char cost_of_remote[] =
     "\nWhoever may publish to the device's topics can now resend, requeue and\n"
-    "discard its messages. keep_s keeps delivered ones for 2 days, which must\n"
-    "exceed the age of your server's backups. It has these costs:\n"
-    "- Disk beyond max_bytes: about 4 MB for 100 bytes every 10 s.\n"
+    "discard its messages. keep_s keeps delivered ones for 7 days, which must\n"
+    "cover the age of your server's backup plus its outage. The costs:\n"
+    "- Disk beyond max_bytes: about 14 MB for 100 bytes every 10 s.\n"
     "- Flash writes: about 2 kB more for each message, less in bursts.\n"
-    "- Traffic: a full resend of those messages takes about 6 MB.";
+    "- Traffic: a full resend of those messages takes about 21 MB.";
 
 static int is_plain(const char *text)
 {

@@ -227,8 +227,8 @@ static void put_postbag_section(FILE *to, const struct plan *p)
     (void)fprintf(to,
         "\n# To resend messages after a restore of your server, keep them for "
         "longer than\n"
-        "# the age of its backups.  This takes disk space.\n"
-        "%skeep_s = 2d\n",
+        "# the age of its backups plus its outage.  This takes disk space.\n"
+        "%skeep_s = 7d\n",
         p->is_remote ? "" : "# ");
 }
 

@@ -179,7 +179,7 @@ class File(SetupCase):
         self.setup("--name", "gw1", "--receipts")
         self.assertNotIn("keep_s", options(self.text()))
         text = self.text().replace("\n# keep_s = ", "\nkeep_s = ")
-        self.assertEqual(options(text)["keep_s"], "2d")
+        self.assertEqual(options(text)["keep_s"], "7d")
         with open(self.ini, "w", encoding="utf-8") as file:
             file.write(text)
         result = self.run_cli("relay", "--check", "-c", self.ini)
