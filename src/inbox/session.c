@@ -14,6 +14,9 @@
 #include "schema/meta_keys.h"
 
 enum { SAVE_AGAIN_US = 1000 * 1000, REDELIVERY_US = 60 * 1000 * 1000 };
+/* The value of is_stale for a filter that we may never have had.  It is not stored,
+ * or a broker that forbids its UNSUBSCRIBE would get that again at every start. */
+enum { GUESSED = 2 };
 
 static void log_filter(const struct session *s, int level,
     const struct session_filter *f, const char *what, const char *detail)
@@ -93,7 +96,8 @@ static int make_list(const struct session *s, struct arena *out)
     for (size_t i = 0; i < s->filters.count; i++) {
         const char *text = s->filters.list[i].text;
 
-        postbag__arena_append(out, text, strlen(text) + 1);
+        if (s->filters.list[i].is_stale != GUESSED)
+            postbag__arena_append(out, text, strlen(text) + 1);
     }
     return out->err;
 }
@@ -261,7 +265,7 @@ static int add_filter_of_setup(struct session *s)
 
         if (len > 0 && snprintf(text, sizeof(text), "gw/%.*s/cmd/#", len,
                            own + 3) < (int)sizeof(text))
-            return postbag__filters_add(&s->filters, text, 1);
+            return postbag__filters_add(&s->filters, text, GUESSED);
     }
     return POSTBAG_OK;
 }

@@ -291,6 +291,20 @@ CASE(test_commands_arrive_although_the_broker_hangs_up_on_unsubscribe)
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
 }
 
+/* A recorded filter would cost these connections again at every start. */
+CASE(test_filter_that_setup_may_have_left_is_not_recorded)
+{
+    struct engine_fixture *d = attach_broker(state);
+
+    broker.unsuback = POSTBAG_UNANSWERED;
+    open_with_consumer(d, "gw/a/valve", NULL);
+    step_ms(d, 20000);
+    assert_int_equal(broker.unsubscribes, 3);
+    assert_int_equal(sql_get(d->t.app, "SELECT length(value) FROM outbox_meta"
+                                       " WHERE key = 'session/main/0'"),
+        sizeof("gw/a/valve"));
+}
+
 CASE(test_old_filters_are_forgotten_if_the_broker_lost_the_session)
 {
     struct engine_fixture *d = attach_broker(state);
