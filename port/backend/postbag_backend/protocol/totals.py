@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 """Reads what a health report says about a gateway's sequence numbers."""
+import functools
 from typing import Any, NamedTuple
 
 from ..model import Message
 from . import control, remote
 
 CLOCK_SET_MS = 1704067200000  # A gateway takes an earlier time as unset.
+CACHED_REPORTS = 1024  # A report is read again with each question.
 MAX_COUNT = 2**60  # so that the database can store the sum of all counts
 
 
@@ -18,6 +20,7 @@ class Totals(NamedTuple):
     unconfirmed: int
 
 
+@functools.lru_cache(maxsize=CACHED_REPORTS)
 def read(health: str | None) -> Totals:
     """The totals of a stored report."""
     report = control.members((health or "{}").encode())
