@@ -33,6 +33,7 @@ struct meter {
     POSTBAG_HISTOGRAM_MAP(METER_HISTOGRAM)
     POSTBAG_STATS_MAP(METER_NUMBER)
     POSTBAG_PROBLEM_MAP(METER_PROBLEM)
+    atomic_uint resume_s; /* the end of the back end's latest pause, or 0 */
 };
 
 #define METER_INDEX(name, kind, severity, meaning) METER_##name,

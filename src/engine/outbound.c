@@ -273,6 +273,7 @@ void postbag__outbound_report(
     facts->question = w.question;
     facts->health = postbag__health_state(&o->health);
     facts->needs_receipts = w.needs_receipts;
+    facts->resume_s = m->resume_s;
     facts->unsaved = w.unsaved;
     facts->save_ms = w.save_us / 1000;
     if (l->state != LINK_CONNECTING)

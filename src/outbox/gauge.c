@@ -44,6 +44,15 @@ int postbag__pressure_read(struct db *db, struct postbag_pressure *out)
     return POSTBAG_OK;
 }
 
+int postbag__is_filling_up(struct room *room, int per_mille)
+{
+    struct postbag_pressure p;
+
+    return postbag__pressure_read(room->db, &p) != POSTBAG_OK ||
+           p.rows_fill >= per_mille || p.bytes_fill >= per_mille ||
+           postbag__room_fill(room, &p) != POSTBAG_OK || p.free_fill >= 500;
+}
+
 int postbag__gauge_init(
     struct gauge *g, struct db *db, const struct postbag_port *port)
 {

@@ -42,6 +42,8 @@ int64_t postbag__bulk_part(int64_t limit);
  * max_bytes, rows_fill and bytes_fill. */
 POSTBAG_CHECK int postbag__pressure_read(
     struct db *db, struct postbag_pressure *out);
+/* Returns 1 at this fill of a size limit, at half of free_fill, or on an error. */
+int postbag__is_filling_up(struct room *room, int per_mille);
 
 struct gauge {
     const struct postbag_port *port;

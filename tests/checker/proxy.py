@@ -21,6 +21,7 @@ MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
 # So the checker treats each message sent in the last UNREAD_S seconds as
 # possibly unacknowledged.
 UNREAD_S = 3
+PAUSES_MS = (0, 0, 0, 0, 0, 1, 50, 500)
 
 
 class Trouble(typing.NamedTuple):
@@ -147,6 +148,7 @@ class Proxy(faultproxy.Proxy):
 
     def __init__(self, broker_port, seed):
         self.rng = random.Random(seed)
+        self.paces = random.Random(seed).random() < 0.5
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's options, or None during a reload
         self.starts = 0  # how often the relay has started or reloaded
@@ -274,6 +276,12 @@ class Proxy(faultproxy.Proxy):
         return (trouble.covers(send.topic, send.size)
                 and self.rng.random() < trouble.share)
 
+    def _with_pause(self, answer):
+        """Mocks a back end that paces the relay, and is sometimes behind."""
+        if not self.paces or b'"pause_ms"' in answer:
+            return answer
+        return b'{"pause_ms":%d,' % self.rng.choice(PAUSES_MS) + answer[1:]
+
     def to_relay(self, link, first, body, whole):
         """Records a packet from the broker, and returns the bytes to pass on
         to the relay.  A PUBACK is queued instead, so that it stays in order
@@ -285,6 +293,8 @@ class Proxy(faultproxy.Proxy):
             topic, _, _, payload = Reader(body).publish(first, link.version)
             if topic.endswith("/answer"):
                 self.answered_at = time.time()
+                whole = packet(PUBLISH, first & 15, body.removesuffix(payload)
+                               + self._with_pause(payload))
             if topic.startswith("command/"):
                 self.commands.append(payload)
         if first >> 4 == CONNACK and not body[0] & SESSION_PRESENT:

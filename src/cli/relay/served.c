@@ -244,15 +244,10 @@ int served_outcome(struct served *d)
         return cli_error(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
 
-    /* Calling postbag_drain ends two waits.  If another relay holds the lease, it
-     * may be keeping bulk messages back for up to its batch_wait_ms.  And once all
-     * is sent, the last question for receipts may wait for receipt_s.  The call
-     * waits only HURRY_MS, and a timeout is no error.  The caller polls for the
-     * delivery. */
-    int is_all_sent =
-        !awaits_pending ||
-        stats.delivered >= s->delivered - d->delivered_before + s->pending;
-    if ((!postbag_is_owner(d->postbag) || (s->receipts && is_all_sent)) &&
+    /* Calling postbag_drain ends three waits: another relay's batch_wait_ms, the
+     * back end's pause, and receipt_s before the last question.  The call waits
+     * only HURRY_MS, and a timeout is no error.  The caller polls for the delivery. */
+    if ((!postbag_is_owner(d->postbag) || s->receipts) &&
         postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
         return cli_error(CLI_ERROR, "out of memory");
     return SERVED_NOT_YET;

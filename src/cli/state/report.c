@@ -110,7 +110,7 @@ static int can_send(const struct report *r)
 {
     return report_link_is_known(r) && strcmp(r->live.link, "up") == 0 &&
            !r->status.paused && !r->is_hung && r->live.stalled[0] == '\0' &&
-           !r->live.needs_receipts;
+           !r->live.needs_receipts && r->live.resume_s * 1000 <= when_boot_ms();
 }
 
 /* Whether the relay is delaying bulk messages to fill a batch (batch_wait_ms).  The
@@ -217,6 +217,8 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
+    if (l->resume_s * 1000 > when_boot_ms())
+        return "the back end's pause";
     /* l->needs_receipts means that a lane has reached its limit of unconfirmed
      * messages.  While receipts arrive and the backlog shrinks, that limit only
      * slows the sending.  So return "receipts" only if the relay's requests for
@@ -348,9 +350,10 @@ static int read_due_ages(struct survey *s, struct report *r)
      * bulk_hours forbids sending right now.  That is why the fourth argument,
      * is_closed, is 0. */
     r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
-        when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
+        when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms, 0);
     int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
-        l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
+        l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms,
+        l->resume_s);
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
     /* bulk_ms says how long the oldest message has been due, assuming that it is

@@ -20,7 +20,6 @@
 #include "base/lesser.h"
 #include "db/db.h"
 #include "db/write_turn.h"
-#include "disk/disk.h"
 #include "mqtt/link.h"
 #include "outbox/gauge.h"
 #include "schema/meta_keys.h"
@@ -28,11 +27,8 @@
 #include "sender/schedule.h"
 
 enum {
-    /* The wait for a fuller batch ends when the backlog reaches FULL_PER_MILLE of a
-     * size limit, or the disk is DISK_FULL_PER_MILLE full.  This leaves room for
-     * new puts while the waiting rows are sent. */
+    /* Ending the wait at this fill leaves room for puts while the rows are sent. */
     FULL_PER_MILLE = 400, /* below the first level of on_pressure */
-    DISK_FULL_PER_MILLE = 500,
     DELIVERY_MS = 5 * 60 * 1000,
     CLOSING_MS = 60 * 1000
 };
@@ -113,17 +109,6 @@ static int read_new_rows(struct batch *b, int64_t now_us)
     return found;
 }
 
-static int is_filling_up(struct sender_context *ctx)
-{
-    struct postbag_pressure p;
-    int err = postbag__pressure_read(ctx->db, &p);
-
-    return err != POSTBAG_OK || p.rows_fill >= FULL_PER_MILLE ||
-           p.bytes_fill >= FULL_PER_MILLE ||
-           postbag__room_fill(&ctx->room, &p) != POSTBAG_OK ||
-           p.free_fill >= DISK_FULL_PER_MILLE;
-}
-
 /* Updates b->wait.detach with the strictest detach_after_* limits of all relays.
  *
  * Returns 1 if the wait for a fuller batch must end, and 0 otherwise.  The wait ends
@@ -171,7 +156,8 @@ static int must_end(struct batch *b, int64_t now_us)
     b->wait.refreshes = b->held->refreshes;
     if (read_detach_limits(b) != 0 || read_new_rows(b, now_us) != 0)
         return 1;
-    return b->wait.rows == 0 || is_filling_up(ctx) || nears_detach_bytes(b) ||
+    return b->wait.rows == 0 || nears_detach_bytes(b) ||
+           postbag__is_filling_up(&ctx->room, FULL_PER_MILLE) ||
            SQL_FIND(ctx->db,
                "SELECT 1 FROM outbox_meta"
                " WHERE key = '" META_DRAIN "' AND value > ?1"

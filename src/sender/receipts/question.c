@@ -373,14 +373,16 @@ void postbag__question_arrived(
 }
 
 /* Returns 1 if the text is a valid answer to the open question, 0 if not, or an
- * error. */
-static int is_the_answer(const struct question *q, const char *text)
+ * error.  A valid answer sets q->pause_ms. */
+static int is_the_answer(struct question *q, const char *text)
 {
     char nonce[NONCE_SIZE];
 
     format_nonce(q, nonce);
     return SQL_FIND(q->ctx->db,
-        "SELECT 1 WHERE iif(json_valid(?1), json_extract(?1, '$.stream') = ?2"
+        "SELECT iif(json_type(?1, '$.pause_ms') = 'integer',"
+        " json_extract(?1, '$.pause_ms'), -1)"
+        " WHERE iif(json_valid(?1), json_extract(?1, '$.stream') = ?2"
         " AND json_extract(?1, '$.nonce') = ?3"
         " AND json_type(?1, '$.have') = 'array'"
         " AND NOT EXISTS (SELECT 1 FROM json_each(?1, '$.have')"
@@ -389,7 +391,8 @@ static int is_the_answer(const struct question *q, const char *text)
         "    || typeof(json_extract(value, '$[1]')) = 'integerintegerinteger'"
         "   AND json_extract(value, '$[0]')"
         "    BETWEEN 0 AND json_extract(value, '$[1]'), 0)), 0)",
-        SQL_TEXT(text), SQL_TEXT(q->stream), SQL_TEXT(nonce));
+        SQL_TEXT(text), SQL_TEXT(q->stream), SQL_TEXT(nonce),
+        SQL_TO(&q->pause_ms));
 }
 
 static int mark_confirmed(struct question *q, const char *text)

@@ -51,6 +51,7 @@ struct question {
     int64_t sent_us;       /* when the question was last sent */
     int64_t repeat_us;     /* when the question is to be sent again */
     int64_t round_trip_us; /* how long the last answer took */
+    int64_t pause_ms;      /* from the last answer; negative if it had none */
     uint32_t copies;  /* how often the question was sent on this connection */
     int is_in_flight; /* the question waits for its PUBACK */
     /* Set if the connection ended before the question's PUBACK.  The question may

@@ -12,8 +12,11 @@
 #include "base/moment.h"
 #include "db/db.h"
 #include "mqtt/link.h"
+#include "outbox/detach_store.h"
+#include "outbox/gauge.h"
 #include "outbox/lease.h"
 #include "outbox/limit_store.h"
+#include "schema/meta_keys.h"
 #include "sender/receipts/setup.h"
 
 enum {
@@ -35,6 +38,59 @@ enum {
 static int64_t interval_us(const struct receipts *r)
 {
     return (int64_t)r->ctx->config->receipt_s * 1000000;
+}
+
+/* ---- the back end's pace ---- */
+
+enum { MAX_PAUSE_MS = 10 * 60 * 1000, MAX_UNANSWERED = 8, HALF_FULL = 500 };
+
+int postbag__pace_allows(const struct receipts *r, int lane, uint32_t used)
+{
+    return lane != 0 || r->ramp == 0 || (r->resume_us == 0 && used < r->ramp);
+}
+
+/* Applies `pause_ms`.  `gain` is the weight of the newly confirmed bulk. */
+static void adapt_pace(struct receipts *r, int64_t gain, int64_t now_us)
+{
+    int64_t pause_ms = lesser(r->question.pause_ms, MAX_PAUSE_MS);
+    int has_backlog = r->list.lanes[0].all > 0 || r->cursor->lanes[0].count > 0;
+
+    /* A pause is never extended, or answers about alarms could starve bulk. */
+    if (pause_ms <= 0 || r->resume_us == 0)
+        r->resume_us = pause_ms > 0 ? now_us + pause_ms * 1000 : 0;
+    if (pause_ms != 0)
+        r->ramp = pause_ms > 0 ? MIN_WINDOW : 0;
+    else /* The ramp doubles in each round trip, and ends with the backlog. */
+        r->ramp = r->ramp != 0 && has_backlog ? r->ramp + gain : INT32_MAX;
+}
+
+/* Could waiting cost messages, or is a standby draining the backlog? */
+static int cannot_wait(const struct receipts *r)
+{
+    struct detach_options limits = {0};
+
+    return postbag__is_filling_up(&r->ctx->room, HALF_FULL) ||
+           postbag__detach_store_tighten(&r->ctx->dest, &limits) < 0 ||
+           limits.after_s != 0 || limits.after_bytes != 0 ||
+           SQL_FIND(r->ctx->db,
+               "SELECT 1 FROM outbox_meta WHERE key = '" META_DRAIN "'"
+               " AND value > min(?1, ?2 - 1) AND value <= ?3",
+               SQL_INT(r->cursor->lanes[0].acked),
+               SQL_INT(r->list.lanes[0].oldest), SQL_INT(r->cursor->newest));
+}
+
+static void step_pace(struct receipts *r, int64_t now_us)
+{
+    struct meter *m = &r->ctx->shared->meter;
+
+    if (r->is_hurried || r->question.copies > MAX_UNANSWERED ||
+        (!postbag__pace_allows(r, 0, r->list.lanes[0].all) && cannot_wait(r)))
+        r->ramp = 0;
+    r->is_hurried = 0;
+    if (r->ramp == 0 || now_us >= r->resume_us)
+        r->resume_us = 0;
+    m->resume_s = (unsigned)greater(
+        r->resume_us / 1000000, lesser(m->resume_s, now_us / 1000000));
 }
 
 /* ---- the window ---- */
@@ -76,7 +132,9 @@ static int has_room(const struct receipts *r, int lane, uint32_t unsent)
     const struct lane_receipts *sums = &r->list.lanes[lane];
     uint32_t used = sums->all + first_sends_in_flight(r, lane) + unsent;
 
+    /* A batch that has begun may fill up, so that the ramp costs no packets. */
     return !has_unread(r, lane) &&
+           (unsent || postbag__pace_allows(r, lane, used - sums->resting)) &&
            used - sums->resting < r->lanes[lane].window &&
            used < r->ctx->config->receipt_window;
 }
@@ -269,7 +327,7 @@ void postbag__receipts_abandon(struct receipts *r)
     r->is_on = r->is_adopted = r->is_ending = 0;
     memset(&r->change, 0, sizeof(r->change));
     r->save_us = INT64_MAX;
-    r->first_ask_us = 0;
+    r->first_ask_us = r->resume_us = r->ramp = 0;
 }
 
 void postbag__receipts_close(struct receipts *r)
@@ -383,6 +441,7 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     postbag__unconfirmed_update(&r->list);
     for (int i = 0; i < POSTBAG__LANES; i++)
         adapt_window(r, i, confirmed[i], lost[i]);
+    adapt_pace(r, confirmed[0], now_us);
     /* The relay asks for receipts early if nothing has been delivered for a while.
      * Restart that timer, so that the time spent waiting for this answer does not
      * count. */
@@ -420,15 +479,15 @@ static int64_t find_floor(const struct receipts *r)
 }
 
 /* Returns 1 if, in some lane, the rows that the consumer has not been asked about
- * fill half of the receipt window.  If is_any_enough is set, a single such row
- * suffices. */
+ * fill half of the receipt window or of the ramp.  If is_any_enough is set, a
+ * single such row suffices. */
 static int has_unasked(const struct receipts *r, int is_any_enough)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (r->list.lanes[i].unasked >=
             (is_any_enough ? 1 : r->lanes[i].window / 2))
             return 1;
-    return 0;
+    return r->ramp != 0 && r->list.lanes[0].unasked >= r->ramp / 2;
 }
 
 /* Returns when to ask the back end for receipts next.  A question is due:
@@ -457,6 +516,7 @@ static int64_t ask_deadline(const struct receipts *r)
 void postbag__receipts_hurry(struct receipts *r)
 {
     r->pause_ask_us = 0;
+    r->is_hurried = 1;
 }
 
 static int ask(struct receipts *r, int64_t now_us)
@@ -508,6 +568,7 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         return is_answered;
     if (is_answered)
         apply_answer(r, now_us);
+    step_pace(r, now_us);
     if (may_adopt(r))
         err = adopt_options(r);
     else
@@ -533,6 +594,8 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
 void postbag__receipts_link_up(struct receipts *r)
 {
     postbag__question_link_up(&r->question);
+    r->ramp = lesser(r->ramp, MIN_WINDOW);
+    r->resume_us = 0;
 }
 
 void postbag__receipts_take_answer(
@@ -720,7 +783,8 @@ int64_t postbag__receipts_deadline(const struct receipts *r)
     if (!r->is_on)
         return INT64_MAX;
     return lesser(lesser(r->save_us, ask_deadline(r)),
-        postbag__question_timeout(&r->question));
+        lesser(r->resume_us == 0 ? INT64_MAX : r->resume_us,
+            postbag__question_timeout(&r->question)));
 }
 
 /* ---- status ---- */

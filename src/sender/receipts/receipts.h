@@ -21,7 +21,7 @@
  *   pause, because each save writes a page.
  *
  * The files:
- * - receipts.c: the windows, when to ask, the effect of an answer, and saving
+ * - receipts.c: the windows and pace, when to ask, the effect of an answer, and saving
  * - resend.c: sends a lost row again
  * - question.c: the wire format of questions and answers, and their repeats
  * - unconfirmed.c: the list of unconfirmed rows and their states (no I/O)
@@ -93,6 +93,11 @@ struct receipts {
      * every unit_bytes of its size.  So the window also limits the unconfirmed
      * bytes. */
     uint32_t unit_bytes;
+    /* A further limit on unconfirmed bulk, which restarts low after a pause or a
+     * connect.  It is 0 while the back end's pace does not apply. */
+    int64_t ramp;
+    int64_t resume_us; /* when the back end's pause ends; 0 if none runs */
+    int is_hurried;    /* postbag_drain is waiting during this step */
     int64_t delivered_us;
     /* The relay asks for receipts when deliveries pause, but not before this time.
      * That keeps frequent pauses from causing frequent questions. */
@@ -119,6 +124,8 @@ int postbag__receipts_admit(
  * without exceeding the lane's limit on unconfirmed rows. */
 int postbag__receipts_admit_batch(
     const struct receipts *r, int lane, const struct slot *batch);
+/* Does the back end's pace let the lane send, with `used` rows unconfirmed? */
+int postbag__pace_allows(const struct receipts *r, int lane, uint32_t used);
 /* Allocates room for one more unconfirmed row, so that
  * postbag__receipts_delivered cannot fail.  Call it before recording a PUBACK.
  * Returns OK or ENOMEM. */
@@ -159,7 +166,7 @@ void postbag__receipts_close(struct receipts *r);
 /* Applies the consumer's answers, and asks for receipts if that is due. */
 POSTBAG_CHECK int postbag__receipts_step(struct receipts *r, int64_t now_us);
 /* Makes the relay ask for receipts at the next pause in deliveries, even if it
- * has asked only just now. */
+ * has asked only just now.  It also lifts the back end's pace. */
 void postbag__receipts_hurry(struct receipts *r);
 /* Saves how far each lane is confirmed, if that is due or `force` is set. */
 POSTBAG_CHECK int postbag__receipts_save(

@@ -25,9 +25,10 @@ int postbag__receipts_lost_lanes(const struct receipts *r)
 static struct receipt *next_lost(struct receipts *r, int lane)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
+    uint32_t used = sums->all - sums->lost - sums->resting;
 
-    if (sums->lost == 0 ||
-        sums->all - sums->lost - sums->resting >= r->lanes[lane].window)
+    if (sums->lost == 0 || used >= r->lanes[lane].window ||
+        !postbag__pace_allows(r, lane, used))
         return NULL;
     for (size_t i = 0; i < r->list.count; i++)
         if (r->list.rows[i].state == RECEIPT_LOST &&

@@ -43,8 +43,12 @@ class Outage:
         for _ in range(self.args.workers):
             self.server.add_worker().wait_err("subscribed")
         for gateway in self.gateways:
-            gateway.put("hello", [0])
             gateway.start()
+        # The worker's answers depend on the size of the fleet that it knows.
+        self.wait(lambda: self.server.count("postbag_gateway")
+                  >= len(self.gateways), "each gateway's health report")
+        for gateway in self.gateways:
+            gateway.put("hello", [0])
         self.wait(lambda: self.arrived("hello") >= len(self.gateways),
                   "each gateway's first message")
         self.wait(lambda: self.network.received["receipts"]

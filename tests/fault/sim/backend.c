@@ -165,6 +165,13 @@ static size_t look_up(
     return len;
 }
 
+static int draw_pause_ms(struct world *w)
+{
+    if (w->is_healed || !rng_chance(&w->rng, w->p.pauses))
+        return 0;
+    return (int)rng_between(&w->rng, 1, 20000);
+}
+
 static void answer(struct world *w, const char *question)
 {
     static char text[65536];
@@ -186,7 +193,11 @@ static void answer(struct world *w, const char *question)
             look_up(w, stream, low, strtoll(comma + 1, NULL, 10), text + len);
     }
     len -= text[len - 1] == ',';
-    len += (size_t)sprintf(text + len, "]}");
+    text[len++] = ']';
+    if (w->p.pauses != 0)
+        len +=
+            (size_t)sprintf(text + len, ",\"pause_ms\":%d", draw_pause_ms(w));
+    text[len++] = '}';
     forget(&w->backend, stream, floor);
     trace_line(w, "question %.300s", member(question, "floor"));
     /* As a random fault, send a truncated receipt first. */

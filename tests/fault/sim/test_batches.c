@@ -37,6 +37,7 @@ static void tune_receipts(struct params *p, struct rng *l)
     p->config.receipt_topic = BACKEND_TOPIC;
     p->config.receipt_s = 1 + rng_below(l, 5);
     p->config.receipt_window = rng_chance(l, 500) ? 30 : 500;
+    p->pauses = p->config.receipt_s % 2 == 0 ? 300 : 0;
 }
 
 static void run(const char *test, episode_tune tune, enum sim_event mark)

@@ -68,6 +68,22 @@ PLAIN_CASE(test_receipts_recover_what_the_broker_loses)
         .marks = {REPEATED, SIM_EVENTS}});
 }
 
+static void tune_pauses(struct params *p, struct rng *l)
+{
+    tune_receipts(p, l);
+    p->pauses = rng_chance(l, 500) ? 200 : 1000;
+}
+
+PLAIN_CASE(test_pauses_of_the_back_end_lose_nothing)
+{
+    trials_run(&(struct trials){.test = __func__,
+        .row = "R_sim",
+        .tune = tune_pauses,
+        .first_seed = 320000,
+        .episodes = 8,
+        .marks = {REPEATED, SIM_EVENTS}});
+}
+
 static void assert_loss_is_noticed(episode_tune tune)
 {
     struct tally tally = {0};

@@ -50,6 +50,8 @@ struct params {
     unsigned mqtt_version;  /* 5 is MQTT 5, and 4 is MQTT 3.1.1 */
     /* How many packets per 1000 the broker loses after it has acknowledged them. */
     unsigned loses;
+    /* How many answers per 1000 ask for a pause. With 0, they lack `pause_ms`. */
+    unsigned pauses;
     /* If set, the back end is faulty: it even confirms messages that it has not
      * received. */
     int consumer_confirms_missing;

@@ -10,12 +10,14 @@ from unittest import mock
 import backend
 import rig
 import workers
+from postbag_backend.model import Publish
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.store import consumers
 from postbag_backend.web import fleet_page, metrics
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.load import Load, Turn
+from postbag_backend.worker.pace import Pace
 from samples import message, question
 from test_tables import Tables
 
@@ -53,6 +55,39 @@ class Judging(unittest.TestCase):
                 "bursts": Turn(0.3, 0.2, 20, 0.01)}.items():
             with self.subTest(name):
                 self.assertEqual(self.states(Load(), 99, turn), (False, False))
+
+
+def pause_ms(pace, gateway, is_behind):
+    answer = Publish(f"gw/{gateway}/receipts/answer", b'{"have":[],"by":"w"}')
+    pace.mark(answer, is_behind)
+    assert wire.is_answer_by("w", answer)
+    return json.loads(answer.payload).get("pause_ms")
+
+
+class Pacing(unittest.TestCase):
+    def setUp(self):
+        self.clock = self.enterContext(
+            mock.patch("postbag_backend.worker.pace.time")).monotonic
+        self.clock.return_value = 0
+        self.pace = Pace()
+        self.pace.note_work(160, 1)
+
+    def test_each_gateway_gets_its_own_turn_and_keeps_it(self):
+        self.assertEqual([pause_ms(self.pace, name, True) for name in "abac"],
+                         [125, 250, 125, 375])
+
+    def test_pauses_are_limited_and_reported_while_they_last(self):
+        self.assertEqual(
+            max(pause_ms(self.pace, n, True) for n in range(5000)), 600_000)
+        for now, is_lasting in (29, False), (31, True), (601, False):
+            self.clock.return_value = now
+            self.assertEqual(self.pace.is_lasting, is_lasting)
+
+    def test_small_fleet_is_paced_only_around_an_overload(self):
+        self.assertEqual([pause_ms(self.pace, "a", is_behind) for is_behind
+                          in (False, True, False)], [None, 125, 0])
+        self.clock.return_value = 601
+        self.assertIsNone(pause_ms(self.pace, "a", False))
 
 
 class Rules(Tables):
@@ -104,6 +139,14 @@ class Rules(Tables):
         self.report(False)
         self.assertEqual(self.late(), [[]])
 
+    def test_fleet_of_a_hundred_is_always_paced(self):
+        for names, expected in (range(99), None), ([99], 0):
+            self.sql("INSERT INTO postbag_gateway(name) VALUES "
+                     + ",".join(f"('{name}')" for name in names))
+            pace = Pace()
+            pace.count_fleet(self.db)
+            self.assertEqual(pause_ms(pace, "a", False), expected)
+
     def test_dead_colleague_delays_nothing(self):
         self.report(True, True)
         self.sql("UPDATE postbag_worker SET heartbeat_ms = 0")
@@ -139,6 +182,25 @@ class Postgresql(Rules, unittest.TestCase):
 
 
 class Workers(workers.Case):
+    def assert_slow_worker_pauses(self, *flags_of_workers):
+        Path("slowly.py").write_text(HANDLER)
+        Path("slow").touch()
+        answers = self.subscriber(self.mosquitto, topic="gw/a/+/answer")
+        for flags in flags_of_workers:
+            self.worker(*flags)
+        self.send(*map(message, range(1, 31)), question([1, 16]),
+                  *map(message, range(31, 51)))
+        rig.wait_for(answers.payloads, "an answer")
+        Path("slow").unlink()
+        self.assertGreater(json.loads(answers.payloads()[0])["pause_ms"], 0)
+
+    def test_shared_workers_that_are_behind_ask_for_a_pause(self):
+        self.assert_slow_worker_pauses(*[["--handler=slowly:handle"]] * 2)
+
+    def test_slowest_consumer_sets_the_pace(self):
+        self.assert_slow_worker_pauses(
+            [], ["--handler=slowly:handle", "--consumer=slow"])
+
     def test_added_worker_does_not_report_queued_messages_as_missing(self):
         Path("slowly.py").write_text(HANDLER)
         Path("slow").touch()

@@ -24,6 +24,7 @@ from .backlog import Backlog
 from .heartbeat import Heartbeat
 from .intake import Intake
 from .load import Load, Turn
+from .pace import Pace
 from .refusals import Refusals
 from .survey import Survey
 from .writer import Writer
@@ -93,6 +94,7 @@ class Worker:
         self._link = broker.Connection(self.subscription, self._receive)
         self._refusals = Refusals()
         self._load = Load()
+        self._pace = Pace()
         self._survey = Survey(self.writer.topics)
         # The possible filters of an earlier --topics, and if each is removed.
         self._old_filters: dict[str, bool] = {}
@@ -150,6 +152,7 @@ class Worker:
                 self.heartbeat.beat(self.db)
                 if self.writer.handler and state.is_bypassed(self.db):
                     log.warning(state.NOTHING_STORED)
+                self._pace.count_fleet(self.db)
                 message_index.start(self.db)
                 return
             except Unavailable as error:
@@ -258,6 +261,7 @@ class Worker:
         link, arrivals = self._link, self._backlog.arrivals
         began, waited_s = time.monotonic(), link.waited_s
         retained = link.received_retained
+        done = self._arrived - len(arrivals)
         silence_s = self._gather()
         before, unacknowledged = len(arrivals), link.unacknowledged
         if before:
@@ -268,12 +272,18 @@ class Worker:
             self._note_load(Turn(
                 time.monotonic() - began, link.waited_s - waited_s,
                 unacknowledged, None if arrivals else silence_s))
+            if self._load.was_saturated:
+                self._pace.note_work(self._arrived - len(arrivals) - done,
+                                     time.monotonic() - began)
         return not before or len(arrivals) < before
+
+    def _is_overloaded(self) -> bool:
+        return self._load.is_overloaded or self._pace.is_lasting
 
     def _note_load(self, turn: Turn) -> None:
         load = self._load
         load.note(turn)
-        self.heartbeat.note_load(load.is_behind, load.is_overloaded)
+        self.heartbeat.note_load(load.is_behind, self._is_overloaded())
         if load.was_saturated:
             self._survey.note_queue()
 
@@ -373,6 +383,7 @@ class Worker:
 
     def _publish(self, answers: list[Publish]) -> None:
         for answer in answers:
+            self._pace.mark(answer, self._load.is_behind)
             is_probe = (self._link.has_room
                         and self._refusals.wants_probe(answer.topic))
             self._refusals.note_sent(answer.topic, is_probe)
@@ -410,6 +421,7 @@ class Worker:
                     self._send(commands.QUEUE)
                 if has_requests:
                     self._send(requests.QUEUE)
+            self._pace.count_fleet(self.db)
             self._publish(self.writer.late_answers())
             if not (self._load.is_behind or self._load.was_saturated):
                 self._survey.step(self.db, self._link)
@@ -451,7 +463,7 @@ class Worker:
 
     def _recover(self) -> None:
         if (began := time.monotonic()) >= self._recover_at:
-            recovery.step(self.db, may_ask=not self._load.is_overloaded)
+            recovery.step(self.db, may_ask=not self._is_overloaded())
             spent = min(time.monotonic() - began, PERIOD_S)
             self._recover_at = began + max(RECOVERY_S,
                                            spent / IDLE_SEARCH_SHARE)

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: MIT
+"""Tells the gateways to pause their bulk while the worker is behind.
+
+Each worker paces the gateways that it answers, and stores nothing.
+"""
+import math
+import time
+
+from ..db.database import Database
+from ..model import Publish
+
+# The pauses end this many messages of work apart. A gateway then sends four,
+# and more only if the worker is no longer behind.
+SLOT_MESSAGES = 20
+MAX_SLOT_S = 0.2  # so that one slow transaction causes no long pauses
+MAX_PAUSE_S = 600
+DECAY = 0.8  # of the measured work, in each turn
+# Even a pause of 0 makes a gateway start slowly after its next connect. So a
+# small fleet gets none unless the worker was recently behind.
+LARGE_FLEET = 100
+RECENT_S = 600
+COUNT_S = 1
+LASTING_S = 30
+
+
+class Pace:
+    """Gives each gateway its turn."""
+
+    def __init__(self) -> None:
+        self._ends: dict[str, float] = {}  # of the pauses, by topic
+        self._began = self._last_end = self._count_at = -math.inf
+        self._seconds = self._messages = 0.0
+        self._is_large_fleet = False
+
+    @property
+    def is_lasting(self) -> bool:
+        """Whether some gateways have been paused for half a minute. The worker
+        then has no long queue, but the fleet does."""
+        return self._began + LASTING_S < time.monotonic() < self._last_end
+
+    def count_fleet(self, db: Database) -> None:
+        """Does nothing unless a count is due."""
+        if not self._is_large_fleet and time.monotonic() >= self._count_at:
+            count, = db.peek("SELECT count(*) FROM (SELECT 1 FROM"
+                             f" postbag_gateway LIMIT {LARGE_FLEET}) AS g")
+            self._is_large_fleet = count == LARGE_FLEET
+            self._count_at = time.monotonic() + COUNT_S
+
+    def note_work(self, messages: int, seconds: float) -> None:
+        """Measures the worker's speed from a turn in which it was busy."""
+        self._messages = self._messages * DECAY + messages
+        self._seconds = self._seconds * DECAY + seconds
+
+    def mark(self, answer: Publish, is_behind: bool) -> None:
+        """Adds `pause_ms` at the front, because `by` must stay last."""
+        now = time.monotonic()
+        pause_s = self._turn(answer.topic, now) - now if is_behind else 0
+        if self._is_large_fleet or now < self._last_end + RECENT_S:
+            answer.payload = b'{"pause_ms":%d,%b' % (
+                math.ceil(pause_s * 1000), answer.payload[1:])
+
+    def _turn(self, topic: str, now: float) -> float:
+        """A gateway that asks again keeps its turn."""
+        if now > self._last_end:
+            self._ends.clear()
+            self._began = self._last_end = now
+        if self._ends.get(topic, now) <= now:
+            slot_s = SLOT_MESSAGES * self._seconds / max(self._messages, 1)
+            self._ends[topic] = self._last_end = min(
+                self._last_end + min(slot_s, MAX_SLOT_S), now + MAX_PAUSE_S)
+        return self._ends[topic]

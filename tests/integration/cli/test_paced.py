@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: MIT
+"""Tests `status`, `check` and `relay --once` against a mock back end that asks
+for the longest pause in each answer."""
+import json
+import unittest
+
+from harness import OK, RelayCase
+import faultproxy
+from mqttwire import PUBLISH, Reader, packet, text
+from test_unconfirmed import HOUR_OLD, RECEIPTS
+
+
+class MockBackend(faultproxy.Proxy):
+    def from_client(self, link, first, body):
+        if first >> 4 != PUBLISH:
+            return
+        topic, _, _, payload = Reader(body).publish(first, 5)
+        if topic == "gw/receipts/ask":
+            asked = json.loads(payload)
+            answer = {**asked, "have": asked["ask"], "pause_ms": 600_000}
+            link.down.put(packet(PUBLISH, 0, text("gw/receipts/answer")
+                                 + b"\0" + json.dumps(answer).encode()))
+
+
+class Paced(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.backend = MockBackend(self.broker().port)
+        self.addCleanup(self.backend.close)
+
+    def test_status_names_the_pause_and_check_accepts_it(self):
+        self.put_many(1)
+        self.relay(self.backend.port, more=RECEIPTS)
+        self.wait_for_status(delivered=1, unconfirmed=0)
+        self.sql(HOUR_OLD)
+        self.wait_for_status(pending=1, waiting_for="the back end's pause")
+        self.ok("check", self.db, "--run-dir", self.run_dir)
+
+    def test_once_ignores_pauses(self):
+        self.put_many(30)
+        result = self.once(self.config(
+            self.backend.port, more=RECEIPTS + "receipt_window = 8\n"))
+        self.assertEqual(result.returncode, OK, result.err)
+        self.wait_for_status(delivered=30, unconfirmed=0)
+
+
+if __name__ == "__main__":
+    unittest.main()
