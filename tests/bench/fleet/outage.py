@@ -3,6 +3,7 @@
 import math
 import random
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import parts
 import rig
@@ -12,6 +13,11 @@ PROBE_S = 0.5  # between two alarms, and between two commands
 SETTLING_S = 15
 FIRST_S = 8
 STUCK_S = 400  # This exceeds the longest wait before a question is repeated.
+
+
+def in_parallel(function, values):
+    with ThreadPoolExecutor(4) as pool:
+        return list(pool.map(function, values))
 
 
 class Outage:
@@ -30,10 +36,10 @@ class Outage:
         options = dict(each.split("=", 1)
                        for each in ("reconnect_cap_ms=5s", *args.option))
         old = round(args.old_share * args.relays) if args.old_command else 0
-        self.gateways = [
-            parts.Gateway(stack, folder / f"gw{n}",
-                          args.old_command if n < old else args.command,
-                          self.network, options) for n in range(args.relays)]
+        self.gateways = in_parallel(lambda n: parts.Gateway(
+            stack, folder / f"gw{n}",
+            args.old_command if n < old else args.command, self.network,
+            options), range(args.relays))
         self.busy = self.gateways[:args.busy]
         self.readings = len(self.busy) * args.backlog
         self.probes, self.behind = 0, []
@@ -53,9 +59,9 @@ class Outage:
                   "each gateway's first message")
         self.wait(lambda: self.network.received["receipts"]
                   >= len(self.gateways), "each gateway's first receipt")
-        for gateway in self.gateways:
-            self.wait(lambda: not gateway.status()["unconfirmed"],
-                      f"{gateway.name} has read its receipt")
+        in_parallel(lambda gateway: self.wait(
+            lambda: not gateway.status()["unconfirmed"],
+            f"{gateway.name} has read its receipt"), self.gateways)
 
     def build_backlog(self):
         self.network.fail()
@@ -108,8 +114,8 @@ class Outage:
         return {
             "lost": put - distinct,
             "applied twice": self.server.count("arrival") - distinct,
-            "dead": self.server.count("postbag_dead") + sum(
-                gateway.status()["dead"] for gateway in self.gateways)}
+            "dead": self.server.count("postbag_dead") + sum(in_parallel(
+                lambda gateway: gateway.status()["dead"], self.gateways))}
 
     def figures(self):
         sent = self.network.sent
