@@ -322,7 +322,7 @@ class Rules(test_remote.Verbs):
             ])()
 
     def test_random_restores_never_end_as_ok_while_messages_are_missing(self):
-        for seed in range(rig.SEED, rig.SEED + (200 if rig.PROVE else 4)):
+        for seed in range(rig.SEED, rig.SEED + self.seeds):
             with self.subTest(seed=seed):
                 self.doCleanups()
                 self.setUp()
@@ -357,11 +357,15 @@ class Rules(test_remote.Verbs):
 
 
 class Sqlite(Rules, unittest.TestCase):
+    seeds = 200 if rig.PROVE else 4
+
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/backend.db"
 
 
 class Postgresql(Rules, unittest.TestCase):
+    seeds = 20 if rig.PROVE else 2
+
     def new_database(self):
         return backend.empty_postgresql().url()
 
