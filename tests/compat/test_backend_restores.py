@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests restores of the server with a relay and workers of release 0.7.0."""
 import sys
+from urllib.parse import quote
 
 import release
 import released
@@ -41,6 +42,26 @@ class Released(Case):
             self.assertEqual(self.losses(), {})
         self.assert_stored()
         self.assertEqual(self.sql("SELECT id FROM postbag_request"), [])
+
+    def test_roles_of_070_need_no_new_grants(self):
+        self.old.end()
+        urls = {}
+        for role, rights in (("Night staff", "SELECT"),
+                             ("work", "SELECT, INSERT, UPDATE, DELETE")):
+            self.sql(f'CREATE ROLE "{role}" LOGIN; GRANT USAGE ON SCHEMA'
+                     f' public TO "{role}"; GRANT {rights} ON ALL TABLES'
+                     f' IN SCHEMA public TO "{role}"')
+            urls[role] = self.url.replace("user=app", f"user={quote(role)}")
+        self.call("status", "--db", urls["Night staff"],
+                  program=self.old_program)
+        self.call("init", "--db", self.url)
+        for verb in "status", "metrics":
+            self.call(verb, "--db", urls["Night staff"])
+        self.worker(url=urls["work"])
+        self.send(1, *self.boards)
+        self.assert_stored()
+        self.assertEqual(self.sql("SELECT has_table_privilege('Night staff',"
+                                  " 'postbag_loss', 'DELETE')"), [(False,)])
 
     def lose_and_upgrade(self):
         self.back_up()

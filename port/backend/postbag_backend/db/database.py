@@ -114,6 +114,9 @@ class Database(ABC):
     def restore_settings(self) -> None:
         """During `call`, undoes the settings that could hide the tables."""
 
+    def copy_grants(self, model: str, table: str) -> None:
+        """Lets each role read and write a new table as it may the model."""
+
     def is_pooled(self) -> bool:
         """Whether the open connection leads through a pooler."""
         return False

@@ -12,6 +12,9 @@ from . import message_index, settings_events
 
 VERSION = 1
 RELEASED_NAME = "postbag-backend"
+# Whoever runs a worker or `status` needs these scripts' tables, and already
+# uses postbag_worker. They hold no payloads or settings.
+BOOKKEEPING = ("behind.sql", "forgotten.sql", "restores.sql", "silence.sql")
 log = logging.getLogger(__name__)
 
 
@@ -32,7 +35,9 @@ def create(db: Database) -> None:
         _check_version(db)
         had_settings = db.has_table("postbag_setting")
         for file in _additions():
-            _add_missing(db, file)
+            for table in _add_missing(db, file):
+                if file in BOOKKEEPING and not is_new:
+                    db.copy_grants("postbag_worker", table)
         if not had_settings:
             settings_events.create_triggers(db)
         if not db.run("SELECT 1 FROM postbag_name"):
@@ -66,14 +71,17 @@ def _additions() -> list[str]:
                   if each.name.endswith(".sql") and each.name != "schema.sql")
 
 
-def _add_missing(db: Database, file: str) -> None:
-    is_missing = False
+def _add_missing(db: Database, file: str) -> list[str]:
+    """Returns the names of the new tables and views."""
+    added, is_missing = [], False
     for statement in _statements(file):
         # An index is created with the table before it.
         if created := re.search(r"CREATE (?:TABLE|VIEW) (\w+)", statement):
-            is_missing = not db.has_table(created[1])
+            if is_missing := not db.has_table(created[1]):
+                added.append(created[1])
         if is_missing:
             db.run(statement)
+    return added
 
 
 def _check_encoding(db: Database, is_new: bool) -> None:
