@@ -153,7 +153,8 @@ class Rules(test_remote.Verbs):
 
     def step(self):
         """Returns the requests of a worker's step after a quiet while."""
-        self.sql("UPDATE postbag_resend SET probe_ms = 0, began_ms = 0")
+        self.sql("UPDATE postbag_resend SET probe_ms = 0, began_ms = 0"
+                 " WHERE state IN ('asked', 'arriving')")
         self.sql("UPDATE postbag_gateway SET asked_ms = 0")
         recovery.step(self.db, True)
         return self.due()
@@ -277,6 +278,43 @@ class Rules(test_remote.Verbs):
         a.deliver(*rest)
         self.assertEqual(self.step(), [])
         self.call("recover")
+
+    def test_repeat_after_a_restart_makes_no_gateway_resend(self):
+        busy, quiet = self.board("busy"), self.board("quiet")
+        self.lose(busy)
+        self.recover()
+        self.start_worker()
+        busy.send()
+        self.recover()
+        self.assertEqual(len(busy.asked_since + quiet.asked_since), 2)
+
+    def test_repeat_after_a_second_restore_asks_those_that_may_lack(self):
+        quiet, skips, whole = map(self.board, ("quiet", "skips", "whole"))
+        self.recover()
+        skips.skip()
+        skips.send()
+        self.back_up()
+        quiet.send(5)
+        skips.send()
+        self.restore()
+        self.recover()
+        self.assertFalse(self.missing(quiet) | self.missing(skips))
+        self.assertEqual(len(whole.asked_since), 1)
+
+    def test_gaps_that_070_found_usual_raise_no_alarm(self):
+        a = self.board("a")
+        self.sql("INSERT INTO postbag_floor(consumer, gateway, stream, floor)"
+                 " SELECT 'default', number, stream, 3"
+                 " FROM postbag_mark, postbag_gateway")
+        self.sql("INSERT INTO postbag_gap(gateway, first_missing, lost)"
+                 " VALUES ('a', 2, false)")
+        self.sql("DELETE FROM postbag_mark")
+        a.send()
+        self.start_worker()
+        a.put()  # Its topic is for another subscriber.
+        a.send()
+        a.report()
+        self.assertEqual(self.problems(), {"a": []})
 
     def test_late_boards_are_asked_once_and_for_a_week(self):
         self.lose(self.board("a"))

@@ -19,6 +19,22 @@ receipt_window = 16
 ack_delay_ms = 50
 health_interval_s = 5
 keep_s = 7d"""
+PUMP = """
+[consumer pump]
+filter = gw/{name}/cmd/pump
+identity = id
+exec = tee -a pumped
+"""
+HANDLER = """
+import sqlite3
+def pump(db, message):
+    if message.topic.endswith("/data"):
+        mark = "?" if isinstance(db, sqlite3.Connection) else "%s"
+        db.execute("INSERT INTO postbag_command(id, gateway, name, payload)"
+                   f" VALUES ({mark}, {mark}, 'pump', {mark})"
+                   " ON CONFLICT (id) DO NOTHING",
+                   (f"{message.gateway}/{message.id}", message.gateway, b"x"))
+"""
 
 
 class Board:
@@ -31,7 +47,7 @@ class Board:
         (self.folder / "ini").write_text(GATEWAY.format(
             name=name, uri=test.mosquitto.uri(),
             options=OPTIONS.format(name=name),
-            mqtt=SECTION.format(name=name)))
+            mqtt=(SECTION + PUMP).format(name=name)))
         self.call("init")
         self.start()
 
@@ -149,6 +165,29 @@ class Sqlite(Case):
         self.recover("--dismiss=purged", 0)
         self.recover("--wait", 0)
         self.wait_rows("postbag_request WHERE name = 'resend'", 6)
+
+    def test_command_of_a_handler_runs_once_across_recover(self):
+        Path("app.py").write_text(HANDLER)
+        worker = self.run_worker("--handler=app:pump")
+        board = Board(self, "a")
+        answered = "postbag_command WHERE state = 'answered'"
+        self.send(1, board)
+        self.wait_rows(answered)
+        self.back_up()
+        self.send(2, board)
+        self.wait_rows(answered, 3)
+        self.send(0, board)
+        worker.end()
+        self.restore()
+        self.wait_rows("postbag_command")
+        for _ in range(2):
+            worker = self.run_worker("--handler=app:pump")
+            self.recover("--wait", 0)
+            self.wait_rows(answered, 3)
+            self.send(0, board)
+            worker.end()
+        self.assertEqual((board.folder / "pumped").read_text(), "xxx")
+        self.wait_rows("postbag_request WHERE name = 'resend'")
 
     def test_unsent_messages_during_a_restart_are_no_loss(self):
         Path("acl").write_text("topic readwrite gw/#\n")

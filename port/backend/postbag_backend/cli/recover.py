@@ -31,7 +31,8 @@ SELECT gateway FROM postbag_mark GROUP BY gateway
 HAVING count(*) > 1 AND max(first_ms) > ? ORDER BY 1"""
 UNFINISHED = {"away": "is away, and resends when it returns",
               "asked": "has not answered", "arriving": "is still resending",
-              "failed": "has not resent"}
+              "failed": "has not resent",
+              "checking": "has resent, and is being checked again"}
 log = logging.getLogger(__name__)
 
 

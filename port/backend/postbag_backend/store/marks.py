@@ -159,12 +159,15 @@ def _first_mark(db: Database, gateway: Gateway, outbox: str) -> Mark:
     """A new mark gets a watch only if a break can have hidden its messages."""
     recent = breaks.recent(db)
     since_ms = breaks.backup_ms(recent) or gateway.now_ms
-    if gateway.old_floors:  # Release 0.7.0 has recorded whether it has gaps.
-        is_watched = not db.run("SELECT 1 FROM postbag_gap WHERE gateway = ?",
-                                gateway.name)
+    # Release 0.7.0 has recorded whether it has gaps, but not their length.
+    old_gaps = db.run("SELECT lost FROM postbag_gap WHERE gateway = ?",
+                      gateway.name) if gateway.old_floors else []
+    if gateway.old_floors:
+        is_watched = not old_gaps
     else:
         is_watched = breaks.may_hide_a_board(recent, gateway.now_ms)
     if gateway.marks:
         recovery.note_new_outbox(db, gateway.name, outbox)
     return Mark(gateway.now_ms, asked_ms=0 if is_watched else gateway.now_ms,
+                usual_gap=int((False,) in old_gaps),
                 report_ms=since_ms, since_ms=since_ms)

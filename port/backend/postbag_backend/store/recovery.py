@@ -16,20 +16,39 @@ SLOTS = 10
 FIRST_HOLD_MS, LONGEST_HOLD_MS = 10_000, 600_000
 QUIET_MS = 3000
 NEWEST_GATEWAYS = 1000  # among which each step looks for late ones
-IS_OPEN = "state IN ('due', 'asked', 'arriving')"
+IS_OPEN = "state IN ('checking', 'due', 'asked', 'arriving')"
 STANDING = f"postbag_recovery WHERE started_ms > {{now}} - {breaks.WEEK_MS}"
 HAS_WORK = f"""(EXISTS (SELECT 1 FROM {STANDING})
   OR (SELECT min(state) FROM postbag_resend WHERE {IS_OPEN}) IS NOT NULL)"""
+HAS_OLD_FLOOR = """EXISTS (SELECT 1 FROM postbag_gateway AS g
+  JOIN postbag_floor AS f ON f.gateway = g.number WHERE g.name = r.gateway)"""
+HAS_ASKED = "m.asked_ms >= (SELECT max(noted_ms) FROM postbag_break)"
 # The time is that of the last report before the break, from the latest outbox.
+SINCE = f"""(SELECT CASE WHEN {HAS_ASKED} THEN m.since_ms ELSE report_ms END
+  FROM postbag_mark AS m WHERE m.gateway = name
+  ORDER BY m.asked_ms DESC LIMIT 1)"""
 ENROL = f"""
 INSERT INTO postbag_resend(gateway, since_ms)
-SELECT name, coalesce((SELECT CASE WHEN m.asked_ms >= (SELECT max(noted_ms)
-    FROM postbag_break) THEN since_ms ELSE report_ms END FROM postbag_mark AS m
-  WHERE gateway = name ORDER BY m.asked_ms DESC LIMIT 1), backup_ms)
+SELECT name, coalesce({SINCE}, backup_ms)
 FROM postbag_gateway, {STANDING} AND name <> '' AND length(name) <= 255
   AND number > (SELECT max(number) FROM postbag_gateway) - ?
   AND NOT EXISTS (SELECT 1 FROM postbag_resend WHERE gateway = name)
 ON CONFLICT DO NOTHING"""
+# A break after a resend may be a restart or another restore. The next question
+# tells: the gateway is done if no number has been missing since that break.
+CHECK = f"""
+UPDATE postbag_resend AS r SET state = CASE WHEN checked >= watch
+  AND NOT EXISTS (SELECT 1 FROM postbag_break
+    WHERE noted_ms BETWEEN began_ms AND passed_ms)
+  AND NOT EXISTS (SELECT 1 FROM postbag_loss AS l WHERE l.gateway = r.gateway
+    AND NOT is_final) THEN 'done' ELSE 'due' END
+FROM postbag_mark AS m WHERE state = 'checking' AND m.gateway = r.gateway
+  AND m.outbox = r.outbox AND {HAS_ASKED}"""
+# That question has not come, or has gone to a worker of 0.7.0.
+CANNOT_CHECK = f"""
+UPDATE postbag_resend AS r SET state = 'due' WHERE state = 'checking'
+  AND (outbox IS NULL OR probe_ms < {{now}} AND request IS NOT NULL
+    OR {HAS_OLD_FLOOR})"""
 # The second column says whether the marks may have missed a loss.
 FINISHED = f"""
 SELECT name, passed_ms >= coalesce((SELECT backup_ms FROM {STANDING}),
@@ -40,20 +59,18 @@ WHERE state = 'arriving' AND checked >= target AND (floor >= target
   OR NOT EXISTS (SELECT 1 FROM postbag_loss AS l WHERE l.gateway = name
     AND NOT is_final))"""
 # The probes of gateways whose replies or questions go to a worker of 0.7.0.
-PROBED = """
+PROBED = f"""
 SELECT r.gateway, (SELECT outbox FROM postbag_mark WHERE gateway = r.gateway
   ORDER BY asked_ms DESC LIMIT 1), since_ms, q.purged_before_ms, p.reply
 FROM postbag_resend AS r JOIN postbag_request AS q ON q.id = request
 JOIN postbag_request AS p ON p.gateway = r.gateway AND p.name = 'inspect'
   AND p.state = 'answered' AND p.created_ms > q.settled_ms
-WHERE r.state = 'asked' OR r.state = 'arriving' AND EXISTS (SELECT 1
-  FROM postbag_gateway AS g JOIN postbag_floor AS f ON f.gateway = g.number
-  WHERE g.name = r.gateway)"""
+WHERE r.state = 'asked' OR r.state = 'arriving' AND {HAS_OLD_FLOOR}"""
 
 
 def start(db: Database) -> int:
-    """Makes each gateway due that has not resent since the last break, or has
-    a new loss. Returns the time of the backup's last heartbeat."""
+    """Makes each gateway due that has not resent, or has a new loss. After a
+    break, the others are checked. Returns the backup's last heartbeat."""
     commands.lock(db)
     breaks.note(db, not db.run("SELECT 1 FROM postbag_worker"))
     backup_ms = min([
@@ -61,11 +78,18 @@ def start(db: Database) -> int:
         *(int(ms) for ms, in db.run(f"SELECT backup_ms FROM {STANDING}"))])
     if not db.run(f"SELECT 1 FROM {STANDING} AND NOT EXISTS (SELECT 1"
                   " FROM postbag_break WHERE noted_ms > started_ms)"):
+        db.run("DELETE FROM postbag_resend WHERE state = 'done'"
+               f" AND NOT EXISTS (SELECT 1 FROM {STANDING})")
         db.run("DELETE FROM postbag_recovery")
         db.run("INSERT INTO postbag_recovery(backup_ms) VALUES (?)", backup_ms)
-        db.run("DELETE FROM postbag_resend WHERE state = 'done'")
         # The gateway may have finished these for the database that is lost.
-        db.run("UPDATE postbag_resend SET state = 'due'")
+        db.run("UPDATE postbag_resend SET state = 'due'"
+               " WHERE state IN ('asked', 'arriving')")
+        db.run("UPDATE postbag_resend SET state = 'checking', request = NULL,"
+               " since_ms = CASE WHEN state = 'done'"
+               f" THEN coalesce({SINCE}, since_ms) ELSE since_ms END"
+               " FROM postbag_gateway WHERE name = gateway"
+               " AND state IN ('checking', 'done')")
     db.run("UPDATE postbag_resend SET state = 'due' WHERE state = 'failed'"
            " OR state = 'done' AND gateway IN"
            " (SELECT gateway FROM postbag_loss WHERE NOT is_final)")
@@ -84,7 +108,10 @@ def step(db: Database, may_ask: bool) -> None:
                " FROM postbag_request AS q WHERE id = request"
                " AND q.state IN ('waiting', 'answered'))")
         _finish(db)
+        db.run(CHECK)
+        db.run(CANNOT_CHECK)
         if may_ask:
+            _probe_unchecked(db)
             _probe(db)
             _ask(db)
 
@@ -117,7 +144,7 @@ def note_reply(db: Database, name: str, outbox: str, number: int) -> None:
 def note_new_outbox(db: Database, name: str, outbox: str) -> None:
     """A replacement is asked too, if the old board has already answered."""
     db.run("DELETE FROM postbag_resend WHERE gateway = ? AND outbox <> ?"
-           " AND state IN ('arriving', 'done')", name, outbox)
+           " AND state IN ('arriving', 'done', 'checking')", name, outbox)
     db.run("INSERT INTO postbag_resend(gateway, since_ms) SELECT ?, backup_ms"
            f" FROM {STANDING} ON CONFLICT DO NOTHING", name)
 
@@ -178,6 +205,17 @@ def _probe(db: Database) -> None:
             _request(db, name, "inspect", {})
             db.run("UPDATE postbag_resend SET probe_ms = 2 * {now} - began_ms"
                    " + ? WHERE gateway = ?", QUIET_MS, name)
+
+
+def _probe_unchecked(db: Database) -> None:
+    for name, in db.run(
+            "SELECT name FROM postbag_resend JOIN postbag_presence"
+            " ON name = gateway WHERE state = 'checking' AND online"
+            " AND request IS NULL LIMIT ?", SLOTS):
+        if _lock(db, name):
+            db.run("UPDATE postbag_resend SET request = ?,"
+                   " probe_ms = {now} + ? WHERE gateway = ?",
+                   _request(db, name, "inspect", {}), LONGEST_HOLD_MS, name)
 
 
 def _ask(db: Database) -> None:

@@ -51,7 +51,8 @@ CREATE TABLE postbag_recovery(
   started_ms bigint NOT NULL DEFAULT ({now}),
   backup_ms bigint NOT NULL);
 
--- How far a gateway's resend is: due, asked, arriving, done or failed.
+-- How far a gateway's resend is: due, asked, arriving, done or failed. After
+-- a further break, `recover` turns done into checking.
 CREATE TABLE postbag_resend(
   gateway text PRIMARY KEY,
   state text NOT NULL DEFAULT 'due',
@@ -64,4 +65,4 @@ CREATE TABLE postbag_resend(
   target bigint,
   purged_before_ms bigint);
 CREATE INDEX postbag_resend_open ON postbag_resend(state)
-  WHERE state IN ('due', 'asked', 'arriving');
+  WHERE state IN ('checking', 'due', 'asked', 'arriving');
