@@ -209,6 +209,7 @@ struct postbag_status report_shown_status(const struct report *r)
 
 const char *report_waiting_for(const struct report *r)
 {
+    enum { BETWEEN_PAUSES_S = 30 };
     const struct live *l = &r->live;
 
     if (!report_link_is_known(r) || undelivered(r) == 0)
@@ -217,7 +218,9 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
-    if (l->resume_s * 1000 > when_boot_ms())
+    /* Between short pauses, the relay mostly waits for the next answer. */
+    int64_t end_s = l->resume_s + (l->needs_receipts ? BETWEEN_PAUSES_S : 0);
+    if (l->resume_s != 0 && end_s * 1000 > when_boot_ms())
         return "the back end's pause";
     /* l->needs_receipts means that a lane has reached its limit of unconfirmed
      * messages.  While receipts arrive and the backlog shrinks, that limit only

@@ -127,6 +127,11 @@ class Rules(Tables):
         self.sql("DROP TABLE postbag_behind")  # as before an upgrade
         self.assertEqual(self.shown(), {False})
 
+    def test_warning_does_not_promise_that_gateways_have_paused(self):
+        self.report(True, True)
+        warning, = consumers.problems(self.db)
+        self.assertIn("alarms can be late, and gateways may pause", warning)
+
     def test_answer_waits_for_what_a_colleague_has_yet_to_read(self):
         self.receive(message(1))
         self.assertEqual(self.ask([1, 1]), [[[1, 1]]])

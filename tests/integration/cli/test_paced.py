@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests `status`, `check` and `relay --once` against a mock back end that asks
-for the longest pause in each answer."""
+for a pause in each answer."""
 import json
 import unittest
 
@@ -11,13 +11,15 @@ from test_unconfirmed import HOUR_OLD, RECEIPTS
 
 
 class MockBackend(faultproxy.Proxy):
+    pause_ms, is_silent = 600_000, False
+
     def from_client(self, link, first, body):
-        if first >> 4 != PUBLISH:
+        if first >> 4 != PUBLISH or self.is_silent:
             return
         topic, _, _, payload = Reader(body).publish(first, 5)
         if topic == "gw/receipts/ask":
             asked = json.loads(payload)
-            answer = {**asked, "have": asked["ask"], "pause_ms": 600_000}
+            answer = {**asked, "have": asked["ask"], "pause_ms": self.pause_ms}
             link.down.put(packet(PUBLISH, 0, text("gw/receipts/answer")
                                  + b"\0" + json.dumps(answer).encode()))
 
@@ -35,6 +37,15 @@ class Paced(RelayCase):
         self.sql(HOUR_OLD)
         self.wait_for_status(pending=1, waiting_for="the back end's pause")
         self.ok("check", self.db, "--run-dir", self.run_dir)
+
+    def test_status_names_the_pause_while_its_slow_start_waits(self):
+        self.backend.pause_ms = 200
+        self.put_many(1)
+        self.relay(self.backend.port, more=RECEIPTS)
+        self.wait_for_status(delivered=1, unconfirmed=0)
+        self.backend.is_silent = True
+        self.put_many(30)
+        self.wait_for_status(unconfirmed=4, waiting_for="the back end's pause")
 
     def test_once_ignores_pauses(self):
         self.put_many(30)

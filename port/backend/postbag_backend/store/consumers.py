@@ -184,9 +184,9 @@ def problems(db: Database) -> list[str]:
               " receipts and may be listed as away" for name in sorted(idle)]
     with db.transaction(write=False):
         found += [f"consumer {name} is behind: messages arrive faster than it"
-                  " commits them, so gateways are told to pause their bulk; if"
-                  " this lasts, add shared workers, or speed up the handler or"
-                  " the database"
+                  " commits them, so even alarms can be late, and gateways may"
+                  " pause their bulk; if this lasts, add shared workers, or"
+                  " speed up the handler or the database"
                   for name in behind.overloaded(db)]
         if records and has_rival(db):
             found.append("another back end, or a worker of release 0.4.0,"
