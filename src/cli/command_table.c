@@ -214,7 +214,8 @@ const struct command command_table[] = {
         cli_inbox_discard},
     {"purge", "DB", 1, 1, " yes" OPEN, "347", "postbag purge gw.db --yes",
         "Delete delivered messages.\n"
-        "This ignores the relay's options keep_s and keep_rows.",
+        "This ignores the relay's options keep_s and keep_rows.\n"
+        "Up to 256 of the newest stay.",
         cli_purge},
     {"archive", "DB --to FILE", 1, 1, " dest to" OPEN, "347",
         "postbag archive gw.db --to sent.jsonl",
