@@ -70,7 +70,10 @@ class Case(rig.Case):
             app.create(db, PARTS[part], name, self.random, count)
 
     def snapshot(self):
-        return app.snapshot(self.db_path, self.ours)
+        with app.connect(self.db_path) as db:  # a replay adds this table
+            later = {row for row in app.objects(db)
+                     if row[1] == "outbox_discarded"}
+        return app.snapshot(self.db_path, self.ours | later)
 
     def assert_same(self, before, after_what):
         now = self.snapshot()
