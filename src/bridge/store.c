@@ -143,6 +143,7 @@ int store_end(struct store *s, int err)
         /* Time only the commit.  A large group takes long even on a fast disk, where
          * rests would just slow forwarding down. */
         postbag__rest_note_lock(&s->writer->db);
+        s->writer->db.rest.is_costly = 1;
         err = store_explain(s, postbag_commit(s->writer));
     }
     if (err != POSTBAG_OK && s->writer != NULL)

@@ -52,6 +52,8 @@ struct db_rest {
     int64_t slow_us, second;
     int64_t from_us, until_us; /* the last rest that was earned */
     int must_not_sleep;
+    /* Set if messages wait in RAM during a rest, where a power cut loses them. */
+    int is_costly;
 };
 
 /* A wait whose end costs something lasts this long.  An SD card may stall for 3 s in

@@ -11,8 +11,9 @@
 enum {
     SECOND_US = 1000 * 1000,
     SLOW_US = 5 * 1000,   /* a transaction that takes longer is slow */
-    MUCH_US = 500 * 1000, /* slow transactions of this total earn a rest */
-    FREE_US = 110 * 1000, /* the lock must be free for this long */
+    MUCH_US = 150 * 1000, /* slow transactions of this total earn a rest */
+    COSTLY_MUCH_US = 400 * 1000, /* the same if a rest is costly */
+    FREE_US = 110 * 1000,        /* the lock must be free for this long */
     /* Other loops may already hold the lock or wait for it when a rest begins.  The
      * rest is longer by the time for their transactions, up to a limit. */
     OTHER_TRANSACTIONS = 3,
@@ -44,7 +45,8 @@ void postbag__rest_note_unlock(struct db *db)
     int64_t second = (locked_us - lesser(waited_us, OTHERS_MAX_US)) / SECOND_US;
     r->slow_us = waited_us + held_us + (second == r->second ? r->slow_us : 0);
     r->second = second;
-    if (r->slow_us >= MUCH_US && locked_us >= r->until_us) {
+    if (r->slow_us >= (r->is_costly ? COSTLY_MUCH_US : MUCH_US) &&
+        locked_us >= r->until_us) {
         r->from_us = (second + 1) * SECOND_US;
         r->until_us = r->from_us + FREE_US +
                       lesser(OTHER_TRANSACTIONS * held_us, OTHERS_MAX_US);

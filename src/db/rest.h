@@ -4,7 +4,7 @@
  *
  * On a slow card, such a loop frees the write lock only for microseconds.  SQLite's
  * own busy handler soon tries only every 100 ms, and misses those gaps.  So there is
- * one rule: a connection that has spent half of one second on slow transactions
+ * one rule: a connection that has spent much of one second on slow transactions
  * begins none at the start of the next second.  That rest is longer than 100 ms.
  *
  * The seconds are those since boot, so the loops of all threads and processes rest

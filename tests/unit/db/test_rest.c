@@ -63,27 +63,18 @@ static int commit_in(struct fixture *f, struct db *db, int64_t ms)
     return 1;
 }
 
-/* Lets the connections commit in turn, as fast as they may.  Each waits for the lock
- * while the others commit. */
+/* Lets the connections commit in turn, as fast as they may. */
 static void run(struct fixture *f, int loops, int64_t commit_ms)
 {
     int64_t free_ms = 0;
     int64_t locked_out_ms = 0;
-    int is_waiting[LOOPS] = {1, 1, 1};
 
     f->rested_ms = f->worst_ms = 0;
     for (int64_t ms = 0; ms < RUN_MS;) {
         int count = 0;
 
-        for (int i = 0; i < loops; i++) {
-            if (is_waiting[i]) {
-                assert_ok(postbag__begin_now(&f->dbs[i]));
-                sim_pass_ms(&f->sim, commit_ms);
-                assert_ok(postbag__commit(&f->dbs[i]));
-                count++;
-            }
-            is_waiting[i] = postbag__rest(&f->dbs[i]) == POSTBAG_OK;
-        }
+        for (int i = 0; i < loops; i++)
+            count += commit_in(f, &f->dbs[i], commit_ms);
         int64_t step_ms = count == 0 ? 1 : count * commit_ms;
         sim_pass_ms(&f->sim, count == 0);
         f->rested_ms += count == 0;
@@ -171,12 +162,15 @@ CASE(test_connection_that_may_sleep_begins_after_the_rest)
         real->mono_us(real->ctx) - begun_us > HANDLER_MS * INT64_C(1000));
 }
 
-CASE(test_ten_commits_a_second_on_a_card_earn_no_rest)
+CASE(test_costly_rest_needs_more_than_ten_commits_a_second_on_a_card)
 {
+    f->dbs[0].rest.is_costly = 1;
     for (int i = 0; i < 100; i++) {
         assert_true(commit_in(f, f->dbs, 35));
         sim_pass_ms(&f->sim, 100 - 35);
     }
+    run(f, 1, 35);
+    assert_in_range(f->worst_ms, 1, 2000);
 }
 
 int main(void)
