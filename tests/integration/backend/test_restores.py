@@ -176,6 +176,19 @@ class Rules(test_remote.Verbs):
     def missing(self, board):
         return board.readings - set(self.sql("SELECT id FROM postbag_message"))
 
+    def test_run_that_asked_no_question_leaves_no_gap(self):
+        board = self.board("a")
+        board.restart()
+        self.receive(*(  # These need no receipt.
+            samples.message(seq, gateway="a", **board.kept[seq][1],
+                            sequence=f"{board.stream}-{seq:020}")
+            for seq in [board.put() for _ in range(5)]))
+        self.start_worker()
+        board.restart()
+        board.send()
+        board.report()
+        self.assertEqual(self.sql("SELECT verdict FROM postbag_loss"), [])
+
     def test_loss_of_a_restarted_or_new_board_is_reported(self):
         old, whole = self.board("old"), self.board("whole")
         self.back_up()

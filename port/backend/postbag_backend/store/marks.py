@@ -140,6 +140,13 @@ def check(db: Database, gateway: Gateway, question: Question, stream: int,
 def _note_gaps(db: Database, gateway: Gateway, outbox: str,
                gaps: list[Range]) -> None:
     mark = gateway.marks[outbox]
+    # A run of the relay that asked no question has left its numbers under a
+    # key that names no outbox. They count unless there is another outbox.
+    if gaps and gaps[0][0] <= mark.watch and len(gateway.marks) == 1:
+        gaps = ranges.without(gaps, ranges.merge(
+            (low, high) for low, high in db.run(
+                "SELECT low, high FROM postbag_sequence JOIN postbag_gateway"
+                " ON gateway = number WHERE name = ?", gateway.name)))
     watched = ranges.common(gaps, [(0, mark.watch)])
     if any(high - low >= mark.usual_gap for low, high in watched):
         # Its first messages may have gone to a test bench or another database.
