@@ -172,6 +172,7 @@ class Trail:
     started_at: float = 0  # when the relay last started or reloaded
     connected_at: float = 0  # when the relay last sent a CONNECT
     resumed_at: float = 0  # when an operator last ended a pause
+    is_paced: bool = False  # whether an answer has had `pause_ms`
     answered_at: float = 0  # when the back end last answered a receipt request
     kills: int = 0
 

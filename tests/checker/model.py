@@ -53,6 +53,8 @@ SEARCH_CONNECTIONS = 7
 TOPIC_SUSPECTS = 12
 # How often one relay process may repeat a message to test its topic.
 TOPIC_TESTS = 12
+# The bulk messages that a paced relay sends before it needs an answer.
+PACED_WINDOW = 4
 # How long a loaded machine may take to connect, send and hang up.
 CONNECTION_S = .8
 # The longest that a suspect waits for the PUBACK of another message.
@@ -785,7 +787,9 @@ def held_up(view):
         used = sum(1 + len(m.payload) // 4000 for m in lane
                    if state.is_unfinished(m) and trail.sent(m)
                    or m is waiting[0])
-        if used < window_of(chosen) * 3 // 4:
+        # Paced bulk goes beyond its first few messages only with answers.
+        is_paced = trail.is_paced and waiting[0].lane == 0
+        if used < (PACED_WINDOW if is_paced else window_of(chosen) * 3 // 4):
             yield (f"{trail.name}: lane {waiting[0].lane} stays at seq"
                    f" {waiting[0].seq} with {used - 1} unconfirmed")
 

@@ -149,6 +149,7 @@ class Proxy(faultproxy.Proxy):
     def __init__(self, broker_port, seed):
         self.rng = random.Random(seed)
         self.paces = random.Random(seed).random() < 0.5
+        self.has_paced = False
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's options, or None during a reload
         self.starts = 0  # how often the relay has started or reloaded
@@ -295,6 +296,7 @@ class Proxy(faultproxy.Proxy):
                 self.answered_at = time.time()
                 whole = packet(PUBLISH, first & 15, body.removesuffix(payload)
                                + self._with_pause(payload))
+                self.has_paced |= b'"pause_ms"' in whole
             if topic.startswith("command/"):
                 self.commands.append(payload)
         if first >> 4 == CONNACK and not body[0] & SESSION_PRESENT:

@@ -185,5 +185,6 @@ class Relay:
             if message:
                 self.trail.sends.setdefault(message, []).append(send)
         self.trail.commands = self.proxy.commands[:]
+        self.trail.is_paced = self.proxy.has_paced
         self.trail.answered_at = self.proxy.answered_at
         self.trail.connected_at = self.proxy.connected_at
