@@ -176,6 +176,16 @@ class Rules(test_remote.Verbs):
     def missing(self, board):
         return board.readings - set(self.sql("SELECT id FROM postbag_message"))
 
+    def test_gap_of_a_gateway_with_raw_messages_is_not_certain(self):
+        board = self.board("a")
+        board.put()
+        self.receive(samples.bare(b"raw"))
+        self.start_worker()
+        board.send()
+        board.report()
+        self.assertEqual(self.sql("SELECT verdict FROM postbag_loss"),
+                         ["possible"])
+
     def test_run_that_asked_no_question_leaves_no_gap(self):
         board = self.board("a")
         board.restart()

@@ -64,8 +64,9 @@ def judge(db: Database, names: list[str]) -> None:
     explain their gaps. A resend drops more, so it defers that."""
     if not names:
         return
-    for name, outbox, unsent, health, usual_gap in db.run(
-            "SELECT gateway, outbox, l.unsent, health, usual_gap"
+    for name, outbox, unsent, health, usual_gap, sends_raw in db.run(
+            "SELECT gateway, outbox, l.unsent, health, usual_gap,"
+            " unprotected_ms > {now} - 86400000"
             " FROM postbag_loss AS l JOIN postbag_mark"
             " USING (gateway, outbox) JOIN postbag_gateway ON name = gateway"
             " WHERE verdict = ? AND gateway {among} AND NOT EXISTS (SELECT 1"
@@ -83,7 +84,7 @@ def judge(db: Database, names: list[str]) -> None:
             continue  # Held messages may be on their way.
         db.run(f"UPDATE postbag_loss SET verdict = ?, excused = ? {ONE}",
                POSSIBLE, excused, name, outbox)
-        if not usual_gap:
+        if not usual_gap and not sends_raw:  # Raw messages have no number.
             _confirm(db, name, outbox)
 
 
