@@ -111,6 +111,11 @@ class Database(ABC):
                 self.close()  # the server may have become a standby
             raise translated from error
 
+    def select(self, columns: str, source: str,
+               *values: object) -> Sequence[Sequence[Any]]:
+        """Reads integers and texts with little CPU time, in any order."""
+        return self.run(f"SELECT {columns} FROM {source}", *values)
+
     def restore_settings(self) -> None:
         """During `call`, undoes the settings that could hide the tables."""
 

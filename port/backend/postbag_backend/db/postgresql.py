@@ -2,6 +2,7 @@
 """The database in PostgreSQL, for any number of workers."""
 import codecs
 import functools
+import json
 import re
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -41,13 +42,16 @@ LIBPQ_MEMORY = re.compile("out of memory|cannot allocate memory")
 DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 30,
             "keepalives_interval": 10, "tcp_user_timeout": 60000,
             "fallback_application_name": "postbag-backend"}
-# For each transaction, since a pooler can give it any session.
+# For each transaction, since a pooler can give it any session. Each further
+# statement would cost the driver a result.
 SETTINGS = """
-    SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off;
-    SET LOCAL tcp_keepalives_idle = 30; SET LOCAL tcp_keepalives_interval = 10;
-    SET LOCAL tcp_user_timeout = 60000;
-    SELECT set_config('synchronous_commit', 'on', true)
-    WHERE current_setting('synchronous_commit') = 'off'"""
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    SELECT concat(set_config('jit', 'off', true),
+      set_config('tcp_keepalives_idle', '30', true),
+      set_config('tcp_keepalives_interval', '10', true),
+      set_config('tcp_user_timeout', '60000', true),
+      CASE current_setting('synchronous_commit')
+        WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END)"""
 # A wait for a lock must end before statement_timeout hides its cause.
 LIMIT_LOCK_WAITS = """;
     SELECT set_config('lock_timeout', CAST(least(2000, nullif(CAST(500 *
@@ -208,6 +212,13 @@ class Postgresql(Database):
         """Never prepares the statement."""
         cursor = self._cursor().execute(_expand(sql), values, prepare=False)
         return [] if cursor.rownumber is None else cursor.fetchall()
+
+    def select(self, columns: str, source: str,
+               *values: object) -> Sequence[Sequence[Any]]:
+        """The driver decodes one value much faster than many."""
+        (rows,), = self.run(f"SELECT CAST(json_agg(json_build_array({columns})"
+                            f") AS text) FROM {source}", *values)
+        return json.loads(rows) if rows else []
 
     def storable(self, text: str) -> str:
         """Escapes NUL, and what the server's encoding lacks."""

@@ -62,10 +62,10 @@ def register(db: Database, names: set[str]) -> Known:
 
 
 def _register(db: Database, names: set[str]) -> Known:
-    find = "SELECT name, number, day FROM postbag_gateway WHERE name"
-    rows = (db.run(find + " = ?", *names) if len(names) == 1  # a cheaper plan
-            else db.run(find + " {among}", json_array(names)))
-    known = {name: (number, day) for name, number, day in rows}
+    test, value = (("= ?", min(names)) if len(names) == 1  # a cheaper plan
+                   else ("{among}", json_array(names)))
+    known = {name: (number, day) for name, number, day in db.select(
+        "name, number, day", f"postbag_gateway WHERE name {test}", value)}
     if new := names - known.keys():
         known |= {name: (number, day) for name, number, day in db.run(
             "INSERT INTO postbag_gateway(name) SELECT value->>0 FROM {rows}"

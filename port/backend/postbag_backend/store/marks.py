@@ -6,7 +6,6 @@ unsent messages, and those for other destinations. So a gap counts only during
 a *watch*, which covers the numbers up to the first question after a break,
 and only if it is longer than that gateway's usual gaps.
 """
-import json
 import re
 from dataclasses import dataclass, field, fields
 
@@ -54,17 +53,13 @@ class Gateway:
 
 
 COLUMNS = [each.name for each in fields(Mark)]
-# The driver decodes one array of numbers much faster than as many columns.
-NUMBERS = " || ',' || ".join(
-    f"coalesce({each}, 0)" for each in (
-        "number", "(SELECT {now})", "f.stream", "f.floor", "l.until_ms",
-        *(f"m.{name}" for name in COLUMNS)))
-LOAD = f"""
-SELECT name, health, m.outbox, '[' || {NUMBERS} || ']'
-FROM postbag_gateway LEFT JOIN postbag_floor AS f ON f.gateway = number
+LOADED = ("number, name, health, (SELECT {now}), f.stream, f.floor, m.outbox,"
+          " l.until_ms, " + ", ".join(f"m.{name}" for name in COLUMNS))
+SOURCE = """
+postbag_gateway LEFT JOIN postbag_floor AS f ON f.gateway = number
 LEFT JOIN postbag_mark AS m ON m.gateway = name
 LEFT JOIN postbag_loss AS l ON l.gateway = name AND l.outbox = m.outbox
-WHERE name {{among}}"""
+WHERE name {among}"""
 SAVE = f"""
 INSERT INTO postbag_mark(gateway, outbox, {", ".join(COLUMNS)})
 SELECT value->>0, value->>1, {", ".join(
@@ -76,9 +71,9 @@ SET {", ".join(f"{name} = excluded.{name}" for name in COLUMNS)}"""
 def load(db: Database, names: set[str]) -> dict[int, Gateway]:
     """The gateways by their numbers. Call this with their rows locked."""
     found: dict[int, Gateway] = {}
-    for name, health, outbox, numbers in db.run(
-            LOAD, json_array(map(db.storable, names))):
-        number, now_ms, stream, floor, has_loss, *mark = json.loads(numbers)
+    for (number, name, health, now_ms, stream, floor, outbox, has_loss,
+         *mark) in db.select(LOADED, SOURCE,
+                             json_array(map(db.storable, names))):
         gateway = found.setdefault(
             number, Gateway(name, totals.read(health), now_ms))
         if stream:

@@ -128,9 +128,8 @@ def answer(asked: Asked, worker: str) -> Publish:
 
 def _stored(db: Database, streams: list[Stream]) -> dict[Stream, list[Range]]:
     found: dict[Stream, list[Range]] = {stream: [] for stream in streams}
-    for gateway, stream, low, high in db.run(
-            f"SELECT gateway, stream, low, high FROM {STREAMS}",
-            json.dumps(list(found))):
+    for gateway, stream, low, high in db.select(
+            "gateway, stream, low, high", STREAMS, json.dumps(list(found))):
         found[gateway, stream].append((low, high))
     return {stream: merge(ranges) for stream, ranges in found.items()}
 

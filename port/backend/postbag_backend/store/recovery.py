@@ -103,16 +103,23 @@ def step(db: Database, may_ask: bool) -> None:
         if not db.try_lock("commands"):
             return
         db.run(ENROL, NEWEST_GATEWAYS)
-        db.run("UPDATE postbag_resend SET state = 'failed'"
-               " WHERE state = 'asked' AND NOT EXISTS (SELECT 1"
-               " FROM postbag_request AS q WHERE id = request"
-               " AND q.state IN ('waiting', 'answered'))")
-        _finish(db)
-        db.run(CHECK)
-        db.run(CANNOT_CHECK)
-        if may_ask:
-            _probe_unchecked(db)
-            _probe(db)
+        states = {state for state, in db.run(
+            f"SELECT DISTINCT state FROM postbag_resend WHERE {IS_OPEN}")}
+        if "asked" in states:
+            db.run("UPDATE postbag_resend SET state = 'failed'"
+                   " WHERE state = 'asked' AND NOT EXISTS (SELECT 1"
+                   " FROM postbag_request AS q WHERE id = request"
+                   " AND q.state IN ('waiting', 'answered'))")
+        if states & {"asked", "arriving"}:
+            _finish(db)
+            if may_ask:
+                _probe(db)
+        if "checking" in states:
+            db.run(CHECK)
+            db.run(CANNOT_CHECK)
+            if may_ask:
+                _probe_unchecked(db)
+        if states and may_ask:
             _ask(db)
 
 
