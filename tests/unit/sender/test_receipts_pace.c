@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the relay follows `pause_ms` in the answers of a mock back end. */
 #include "mock_consumer.h"
+#include "schema/schema.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
@@ -129,6 +130,53 @@ CASE(test_pause_ends_at_half_of_the_backlogs_limit)
     start_paused(b, "600000");
     assert_int_equal(put_bulk(b, 10), 0);
     assert_int_equal(put_bulk(b, 11), 51);
+}
+
+CASE(test_pause_ends_when_other_files_fill_the_disk)
+{
+    b->r.options.min_free_bytes = 100000000;
+    b->w.sim.room.free_bytes = 250000000;
+    start_paused(b, "600000");
+    b->w.sim.room.free_bytes = 150000000;
+    relay_idle_ms(&b->r, 15000);
+    assert_int_equal(bulk_sent(), 30);
+    answer_alarm(b, "600000");
+    assert_int_equal(put_bulk(b, 10), 40);
+}
+
+/* Starts the relay of a second destination with these limits, during a pause. */
+static int64_t bulk_sent_beside(
+    struct bench *b, uint32_t after_s, uint32_t after_bytes)
+{
+    static struct relay other;
+
+    start_paused(b, "600000");
+    assert_ok(postbag__schema_add_dest(&b->r.e.db, "other"));
+    relay_init(&other, &b->w);
+    other.options.dest = "other";
+    other.options.detach_after_s = after_s;
+    other.options.detach_after_bytes = after_bytes;
+    relay_open(&other);
+    relay_run_ms(&other, 100);
+    serve_s(&b->r, 6);
+    relay_close(&other);
+    return bulk_sent();
+}
+
+CASE(test_pause_ends_if_another_relay_may_detach_by_age)
+{
+    assert_int_equal(bulk_sent_beside(b, 300, 0), 30);
+}
+
+CASE(test_pause_ends_if_another_relay_may_detach_by_size)
+{
+    assert_int_equal(bulk_sent_beside(b, 0, 1000000), 30);
+}
+
+CASE(test_pause_holds_if_only_this_relay_may_detach)
+{
+    b->r.options.detach_after_s = 300;
+    assert_int_equal(bulk_sent_beside(b, 0, 0), 0);
 }
 
 CASE(test_pauses_raise_no_problem_and_use_no_attempts)
