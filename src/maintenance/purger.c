@@ -19,6 +19,7 @@ enum {
     /* A purge starts when settled rows take more than 1/8 of the room that is
      * left for bulk messages. */
     ROOM_PARTS = 8,
+    DISK_PARTS = 128,
     FAR_BEHIND_ROWS = 4 * PURGE_ROWS
 };
 
@@ -75,6 +76,20 @@ static int has_enough_settled(const struct purger *p)
                (room->bytes - room->bulk_floor) / ROOM_PARTS;
 }
 
+/* Makes a step due whenever the room has shrunk by a part of the disk, because kept
+ * rows may have to yield.  With keep_rows, a timer would cost a commit per message. */
+static void watch_room(struct purger *p, int64_t now_us)
+{
+    const struct room *room = &p->space->room;
+
+    p->most_room = greater(p->most_room, room->bytes);
+    if (p->keep_rows != 0 && room->bytes >= 0 && room->disk_size_bytes > 0 &&
+        p->most_room - room->bytes > room->disk_size_bytes / DISK_PARTS) {
+        p->most_room = room->bytes;
+        p->due_us = now_us;
+    }
+}
+
 static void plan_next(struct purger *p, int64_t now_us)
 {
     const struct purge *done = &p->purge;
@@ -90,11 +105,13 @@ static void plan_next(struct purger *p, int64_t now_us)
     }
     p->rows = p->bytes = 0;
     p->most_rows = PURGE_ROWS;
-    /* Rows can also become deletable without a new delivery, when keep_s passes,
-       the disk fills or a receipt arrives.  So look again after a while. */
-    p->due_us = p->keep_s || p->keep_rows || done->awaits_receipts
-                    ? now_us + AGEING_US
-                    : INT64_MAX;
+    /* Rows can also become deletable without a new delivery, when keep_s passes
+       or a receipt arrives.  So look again after a while. */
+    p->due_us = p->keep_s != 0 || done->awaits_receipts ? now_us + AGEING_US
+                                                        : INT64_MAX;
+    /* Only a step that finds nothing else checks the limit on kept rows. */
+    if (p->keep_rows != 0 && done->deleted > 0)
+        p->due_us = now_us + BETWEEN_US;
 }
 
 /* ---- one step ---- */
@@ -223,6 +240,7 @@ int postbag__purger_step(struct purger *p, int64_t now_us, int has_changed)
                         ? postbag__purge_pace_allow(&p->pace, now_us)
                         : PURGE_ROWS;
 
+    watch_room(p, now_us);
     if (err != POSTBAG_OK ||
         (now_us < p->due_us && !(has_changed && has_enough_settled(p))))
         return err;

@@ -30,6 +30,7 @@ struct purger {
      * database.  Their increase shows how much is newly settled. */
     int64_t total_rows, total_bytes;
     int64_t rows, bytes; /* settled and not yet purged, roughly */
+    int64_t most_room;   /* the peak of the room since it last caused a step */
     /* Time of the next step.  INT64_MAX means to wait until enough rows are
        settled. */
     int64_t due_us;

@@ -254,6 +254,30 @@ CASE(test_oldest_kept_rows_yield_until_a_third_of_the_disk_is_room)
         sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 511 - log_rows(b));
 }
 
+CASE(test_keep_rows_costs_no_commit_per_message_and_no_wake_up)
+{
+    b->r.options.keep_rows = 300;
+    (void)start_delivering(b);
+    put_rows(b, 600, 10);
+    relay_idle_ms(&b->r, 10000);
+    int64_t rows = log_rows(b);
+    for (int i = 0; i < 10; i++) {
+        put_rows(b, 1, 10);
+        relay_idle_ms(&b->r, 10000);
+    }
+    assert_int_equal(log_rows(b), rows + 10);
+    assert_no_wake_up_planned(b);
+}
+
+CASE(test_kept_rows_also_yield_if_a_few_exceed_keep_rows)
+{
+    b->r.options.keep_rows = 510;
+    keep_a_third_of_the_disk(b);
+    put_rows(b, 3, 10);
+    set_free_bytes(b, 18 * MIB);
+    assert_in_range(log_rows(b) * ROW_BYTES, 16 * MIB, 18 * MIB);
+}
+
 CASE(test_kept_rows_yield_until_a_full_backlog_fits)
 {
     b->r.options.keep_s = 86400;
