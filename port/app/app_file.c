@@ -9,6 +9,7 @@
 #include "app.h"
 #include "ini/check.h"
 #include "ini/consumer.h"
+#include "ini/new_database.h"
 #include "ini/production.h"
 #include "ini/reader.h"
 #include "ini/transports.h"
@@ -168,6 +169,7 @@ static int open_engine(
         return config_report_fault(c, c->path, &why);
     if (s->engine.run_dir == NULL)
         s->engine.run_dir = postbag__run_dir_fallback(a->file->run_dir);
+    postbag__choose_page_size(&s->engine);
     if (postbag_open(&a->parts.engine, &s->engine, &why) != POSTBAG_OK)
         return config_report_fault(c, c->engine.db_path, &why);
     /* Queue the replies that still wait in the inbox.  They may belong to a

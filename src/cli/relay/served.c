@@ -24,6 +24,7 @@
 #include "config/no_proxy.h"
 #include "config/rules.h"
 #include "engine/postbag.h"
+#include "ini/new_database.h"
 #include "ini/production.h"
 #include "ini/transports.h"
 #include "postbag/linux.h"
@@ -391,6 +392,8 @@ static int open_engine(struct served *d)
 
     atomic_store(&d->needs_restart, 0);
     int is_new = access(c.db_path, F_OK) != 0;
+    if (d->args->config != NULL)
+        postbag__choose_page_size(&c);
     int err = postbag_open(&d->postbag, &c, &why);
     if (err == POSTBAG_OK && c.run_dir == folder)
         relay_log(d->name, POSTBAG_LOG_NOTICE,

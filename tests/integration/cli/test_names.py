@@ -2,12 +2,16 @@
 """Tests the device's name. A configuration that a whole fleet shares must find
 each device's name, and programs must be able to read that name. If the broker
 refuses topics because the name is wrong, Postbag must report that."""
+import contextlib
+import glob
 import json
 import os
 import re
 import shlex
 import signal
+import sqlite3
 import subprocess
+import tempfile
 import unittest
 
 from harness import (NOT_FOUND, OK, POSTBAG, USAGE, Relay, RelayCase, need,
@@ -95,6 +99,34 @@ class Image(NameCase):
             for suffix in "", "-wal", "-shm":
                 os.unlink(self.db + suffix)
         self.assertNotIn("Denied", self.mosquitto.err())
+
+    def page_size_after_a_start(self, command):
+        with tempfile.TemporaryDirectory() as logs:
+            process = rig.Process(logs, "first", [*command, self.ini])
+            try:
+                process.wait_err("next try")
+            finally:
+                process.clean_up()
+        with contextlib.closing(sqlite3.connect(self.db)) as db:
+            size, = db.execute("PRAGMA page_size").fetchone()
+        for path in glob.glob(self.db + "*"):
+            os.unlink(path)
+        return size
+
+    def test_first_start_chooses_the_page_size(self):
+        self.db = self.path("new.db")
+        self.set_up_image()
+        self.certify("device", "gw1")
+        starters = [POSTBAG, "relay", "-c"], [FIRMWARE]
+        for command in starters:
+            self.assertEqual(self.page_size_after_a_start(command), 1024)
+            self.write(self.db, "")  # as a power cut may leave it
+            self.assertEqual(self.page_size_after_a_start(command), 1024)
+            self.ok("init", "-c", self.ini)
+            self.assertEqual(self.page_size_after_a_start(command), 4096)
+        self.edit(start_jitter_ms="1\nsector_padding = 1")
+        for command in starters:
+            self.assertEqual(self.page_size_after_a_start(command), 4096)
 
     def test_relay_and_firmware_need_a_usable_certificate_to_start(self):
         self.set_up_image()
