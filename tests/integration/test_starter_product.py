@@ -53,6 +53,14 @@ UPDATE = (
         while (access("busy", F_OK) == 0 && write(2, "transfer\\n", 9))
             usleep(50000);
         """))
+ALTERNATE = (("main.c", "block_signals(&signals);", """
+    if (postbag_app_open(&app, "gw.db", argv[1], "gw1", NULL))
+        return 1;
+    for (int i = 0; i < 3 && postbag_begin(app->writer) == 0; i++)
+        if (db_end(app->writer, 1) == db_end(app->writer, 0))
+            return 1;
+    return postbag_app_close(app, 0);
+    """),)
 
 
 class MockSystemd:
@@ -296,6 +304,12 @@ class Product(WithUpdate):
         firmware.wait_err("cannot store")
         self.assertRegex(firmware.err(), "cannot store.*outbox is full")
         self.systemd.wait_feeds(2)
+
+    def test_alternating_errors_are_logged_once(self):
+        done = subprocess.run(
+            [self.build(STARTER, ALTERNATE), rig.nowhere()], text=True,
+            capture_output=True, check=True, cwd=self.folder)
+        self.assertEqual(done.stderr.count("cannot store"), 1)
 
 
 class FullDisk(Case):

@@ -54,13 +54,11 @@ int db_end(struct postbag_writer *w, int failed)
 {
     /* The outbox can be full for weeks, and a line a second would wear the flash. */
     static _Thread_local time_t quiet_until;
-    static _Thread_local int logged;
     int err = postbag_end(w, failed);
 
-    if (err && (err != logged || uptime_s() >= quiet_until)) {
+    if (err && uptime_s() >= quiet_until) {
         (void)fprintf(
             stderr, "cannot store: %s\n", postbag_writer_fault(w)->text);
-        logged = err;
         quiet_until = uptime_s() + LOG_PAUSE_S;
     }
     return err;
