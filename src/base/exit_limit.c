@@ -4,14 +4,21 @@
 
 #include <stddef.h>
 
-static uint32_t (*request_age_ms)(void);
+static uint32_t (*_Atomic request_age_ms)(void);
 
 void postbag__exit_watch(uint32_t (*age_ms)(void))
 {
     request_age_ms = age_ms;
 }
 
+void postbag__exit_share(exit_watch *other_copy)
+{
+    other_copy(request_age_ms);
+}
+
 int postbag__exit_is_past(enum exit_limit limit)
 {
-    return request_age_ms != NULL && request_age_ms() >= (uint32_t)limit;
+    uint32_t (*age_ms)(void) = request_age_ms;
+
+    return age_ms != NULL && age_ms() >= (uint32_t)limit;
 }

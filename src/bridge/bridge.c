@@ -136,6 +136,7 @@ int bridge_attach(struct bridge *b, struct postbag *engine,
         return postbag__fail(why, POSTBAG_EVERSION,
             "the relay needs libpostbag " POSTBAG_VERSION ", not %s",
             postbag_version());
+    postbag__exit_share(engine->watch_exit);
     b->engine = engine;
     host_set_engine(&b->ctx.host, engine);
     uplink_attach(&b->uplink, engine);
