@@ -144,9 +144,10 @@ int postbag__db_last(struct db *db)
     return postbag__db_fault(db, sqlite3_errcode(db->handle));
 }
 
-int postbag__db_has_met_damage(struct db *db)
+int postbag__db_has_met_damage(struct db *db, int err)
 {
-    return error_of(sqlite3_errcode(db->handle), "") == POSTBAG_ECORRUPT;
+    return (sqlite3_errcode(db->handle) & 0xff) == SQLITE_CORRUPT ||
+           (err == POSTBAG_ECORRUPT && db->fault.cause != SQLITE_NOTADB);
 }
 
 /* ---- which file failed, and why ---- */

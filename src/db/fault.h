@@ -15,8 +15,9 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path);
 /* Like postbag__db_fault, for the result of the last SQLite call on this
  * connection, even if the application made that call. */
 int postbag__db_last(struct db *db);
-/* Returns 1 if that last call has met damage.  db->fault stays as it is. */
-int postbag__db_has_met_damage(struct db *db);
+/* Returns 1 if that last call, or the one that gave `err`, has met damage.  "Not a
+ * database" does not count, because an ATTACH says that of another file. */
+int postbag__db_has_met_damage(struct db *db, int err);
 /*
  * Adds the affected file's name and the operating system's reason to db->fault.
  * The fault's `cause` must already be SQLite's extended result code.  `errnum` is

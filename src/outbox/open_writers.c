@@ -102,6 +102,12 @@ void postbag__open_writer_hold(struct open_writer *w,
     me.holds++;
 }
 
+void postbag__open_writer_note_commit(struct open_writer *w)
+{
+    if (w->thread != 0 && w->thread != postbag__thread_id())
+        w->is_handed_over = 1;
+}
+
 void postbag__open_writer_release(struct open_writer *w)
 {
     me.holds -= atomic_exchange(&w->thread, 0) == postbag__thread_id();
@@ -131,7 +137,7 @@ int postbag__open_writers_check_deadlock(
     lock_list();
     for (const struct open_writer *o = first; o != NULL; o = o->next)
         if (o->db->handle != w->db->handle && is_same_file(w, o) &&
-            is_held_by(o, me.id))
+            !o->is_handed_over && is_held_by(o, me.id))
             err = postbag__fail(why, POSTBAG_EBUSY,
                 "this thread has the write lock already: %s",
                 o->consumer != NULL

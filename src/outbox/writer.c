@@ -131,7 +131,7 @@ static void leave_gate(struct postbag_writer *w)
 /* Reports damage that this call, or the application's last statement, has met. */
 static void note_damage(struct postbag_writer *w, int err)
 {
-    if (err == POSTBAG_ECORRUPT || postbag__db_has_met_damage(&w->db))
+    if (postbag__db_has_met_damage(&w->db, err))
         postbag__failures_note_damage(w->shared);
 }
 
@@ -212,6 +212,8 @@ static int begin(struct postbag_writer *w, int64_t until_us)
         return err;
     }
     leave_gate(w);
+    if (err == POSTBAG_ECORRUPT)
+        postbag__failures_note_damage(w->shared);
     /* BEGIN may have failed because the database's file descriptors were closed.
      * SQLite's error does not reveal that cause, but postbag__guard_check detects
      * it.  So if that check fails, return its error instead. */
@@ -338,6 +340,7 @@ static int commit(struct postbag_writer *w)
         return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
             "no transaction is open on this connection");
     }
+    postbag__open_writer_note_commit(&w->listed);
     is_full = commits_full(w);
     err = postbag__commit(&w->db);
     if (err == POSTBAG_OK && w->lacks_padding)

@@ -264,6 +264,23 @@ CASE(test_damage_is_seen_in_a_handler)
     assert_damage_is_reported(d);
 }
 
+CASE(test_attaching_a_file_that_is_no_database_is_no_damage)
+{
+    char *path = sqlite3_mprintf("%s.download", d->t.path);
+    char *sql = sqlite3_mprintf("ATTACH %Q AS prices", path);
+    FILE *file = fopen(path, "w");
+
+    assert_non_null(file);
+    assert_true(fputs("404 Not Found", file) >= 0);
+    assert_ok(fclose(file));
+    open_firmware(d);
+    assert_int_equal(store(sql), POSTBAG_ECORRUPT);
+    assert_int_equal(stats(d).transactions_damaged.count, 0);
+    assert_ok(remove(path));
+    sqlite3_free(sql);
+    sqlite3_free(path);
+}
+
 /* ---- foreign keys ---- */
 
 static enum postbag_outcome read_foreign_keys(

@@ -460,6 +460,24 @@ CASE(test_begin_fails_at_once_if_its_thread_has_the_lock_on_another_writer)
     assert_stored(f, 4);
 }
 
+/* A pool runs each call of a task on whichever thread is free. */
+CASE(test_begin_waits_for_a_writer_whose_transactions_are_handed_over)
+{
+    struct postbag_writer *other =
+        open_writer(f, tempdb_connect(&f->t), f->engine, LONG_MS);
+
+    assert_ok(call(f->a, begin_and_write));
+    assert_ok(end_well(f->w));
+    assert_ok(call(f->a, begin_and_write));
+    f->a->w = other;
+    start(f->a, store);
+    await(&queued);
+    assert_ok(end_well(f->w));
+    assert_ok(finish(f->a));
+    close_with_connection(other);
+    assert_stored(f, 3);
+}
+
 CASE(test_read_transaction_after_a_plain_commit_does_not_count_as_the_lock)
 {
     struct postbag_writer *other =
