@@ -48,6 +48,14 @@ class Rules(Tables):
         self.receive(will())
         self.assertEqual(self.online(), [])
 
+    def test_will_is_old_if_the_gateway_has_gone_on_without_reports(self):
+        self.receive(live(report()), live(will()))
+        self.sql("UPDATE postbag_report SET reported_ms = {now} - 901000")
+        self.later(901)
+        self.receive(message(1), message(1, gateway="b"))
+        self.receive(will(), will("b"))
+        self.assertCountEqual(self.online(), ["a", "b"])
+
     def test_known_report_is_no_sign_of_life(self):
         for each in (report(), report(-9999, "ahead"),
                      report(0, "unset", time="1970-01-01T00:00:09Z"),
@@ -146,6 +154,24 @@ class Workers(workers.Case):
         self.mosquitto.wait_err("being dropped")
         worker.resume()
         self.wait_count("postbag_command WHERE sends > 0", 1)
+
+    def test_later_survey_does_not_repeat_a_will(self):
+        """In a cluster, a node may retain the will of a gateway that now
+        reports to another node. A report without RETAIN stands for that."""
+        self.use_a_small_queue()
+        self.call("init", "--db", self.url)
+        self.command("a")
+        self.command("b")
+        self.send(will())
+        worker = self.worker()
+        self.mosquitto.wait_err("Sending UNSUBACK")
+        self.send(live(report()))
+        self.wait_count(ONLINE, 1)
+        worker.pause()
+        self.send(*[message(1)] * 1200, report(0, "b"))
+        worker.resume()
+        self.wait_count(f"{ONLINE} AND name = 'b'", 1)
+        self.assertEqual(self.count(ONLINE), 2)
 
     def test_broker_that_forbids_the_subscription_does_not_stop_the_work(self):
         proxy = Strict(self.mosquitto.port)

@@ -11,6 +11,12 @@ from ..protocol import control, totals
 from .gateways import MISSED_REPORTS
 
 SILENCE_MS = 900_000  # postbag_presence allows this without an interval.
+# A will has no time. If a gateway went on without reports, it has not replaced
+# an old one.
+WERE_REPORTING = f"""
+SELECT name FROM postbag_gateway JOIN postbag_report ON gateway = number
+WHERE contact_ms < reported_ms + coalesce(away_after_ms, {SILENCE_MS})
+  AND name {{among}}"""
 
 
 def sift(db: Database, group: list[Arrival]) -> list[Arrival]:
@@ -26,12 +32,14 @@ def sift(db: Database, group: list[Arrival]) -> list[Arrival]:
     forgotten_ms = {name: time_ms for name, time_ms in db.run(
         "SELECT name, max(forgotten_ms) FROM postbag_forgotten"
         " WHERE name {among} GROUP BY name", names) if name not in stored}
+    reporting = {name for name, in db.run(WERE_REPORTING, names)}
     now_ms = db.now_ms()
 
     def counts(arrival: Arrival) -> bool:
         name = db.storable(arrival.message.gateway)
         return arrival is last[arrival.message.gateway] and _is_news(
-            arrival, stored.get(name), forgotten_ms.get(name, 0), now_ms)
+            arrival, stored.get(name, ""), name in reporting,
+            forgotten_ms.get(name, 0), now_ms)
     return [each for each in group if not _is_retained(each) or counts(each)]
 
 
@@ -56,15 +64,15 @@ def _is_retained(arrival: Arrival) -> bool:
     return isinstance(arrival.control, Health) and arrival.control.is_retained
 
 
-def _is_news(arrival: Arrival, stored: str | None, forgotten_ms: int,
-             now_ms: int) -> bool:
-    """`stored` is the last report, or None for an unknown gateway."""
+def _is_news(arrival: Arrival, stored: str, was_reporting: bool,
+             forgotten_ms: int, now_ms: int) -> bool:
+    """`stored` is the last report, or empty."""
     health = arrival.control
     assert isinstance(health, Health)
     if not health.online:
-        return stored is not None
+        return was_reporting
     report = control.members(arrival.message.payload)
-    before = control.members((stored or "").encode())
+    before = control.members(stored.encode())
     time_ms = totals.time_ms(report)
     if report == before or time_ms < max(totals.time_ms(before), forgotten_ms):
         return False

@@ -330,8 +330,7 @@ class Worker:
             self._note_answer(publish)
         if (publish.retained and self._link.has_fetched
                 and layout.split(publish.topic)[1] == layout.health):
-            # Each survey would repeat another program's message on this topic.
-            return [each for each in arrivals if each.control]
+            return [each for each in arrivals if self._survey.admit(each)]
         return arrivals
 
     def _note_old_filter(self, topic: str) -> None:

@@ -10,6 +10,7 @@ import time
 from collections import deque
 
 from ..db.database import Database
+from ..model import Arrival, Health
 from ..mqtt import broker
 from ..protocol.topics import Topics
 from ..store.commands import NOT_MQTT
@@ -37,6 +38,7 @@ class Survey:
     def __init__(self, topics: Topics) -> None:
         self._topics = topics
         self._names: deque[str] = deque()
+        self._with_will: set[str] = set()  # at their last fetch
         self._is_wanted = self._is_fetching = False
         self._start_at = 0.0
         self._breaks = 0  # of connections, in successive fetches
@@ -51,11 +53,26 @@ class Survey:
             log.warning("cannot fetch the retained health reports, because"
                         " the broker disconnects; the next try is in a day")
         self._names.clear()
+        self._with_will.clear()
         self._is_wanted, self._is_fetching = True, False
 
     def note_queue(self) -> None:
         """The broker may have dropped reports from a full queue."""
         self._is_wanted = True
+
+    def admit(self, fetched: Arrival) -> bool:
+        """Refuses what each survey would repeat: another program's message on
+        the topic, and a will that the last one has found. A node of a cluster
+        may retain that will although the gateway now uses another node."""
+        health, name = fetched.control, fetched.message.gateway
+        if not isinstance(health, Health):
+            return False
+        if health.online:
+            self._with_will.discard(name)
+            return True
+        is_new = name not in self._with_will
+        self._with_will.add(name)
+        return is_new
 
     def step(self, db: Database, link: broker.Connection) -> None:
         """Call this only while the worker keeps up."""
