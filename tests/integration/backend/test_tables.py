@@ -126,6 +126,15 @@ class Rules(Tables):
                               ["id2", "id7"])
         self.assertEqual(self.states(), ["waiting"] * 3 + ["rejected"])
 
+    def test_second_consumer_needs_no_statement_for_each_question(self):
+        def statements(count):
+            asked = [question([1, 1], gateway=f"g{n}") for n in range(count)]
+            self.receive(*asked)
+            with mock.patch.object(self.db, "run", wraps=self.db.run) as spy:
+                self.receive(*asked, consumer="audit")
+            return spy.call_count
+        self.assertEqual(statements(20), statements(2))
+
     def test_duplicates_are_recognised_by_gateway_source_and_id(self):
         for _ in range(2):
             self.receive(message(1), message(2, id="id1"), bare(event(1)),

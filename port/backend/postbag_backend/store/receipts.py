@@ -80,13 +80,17 @@ def look_up(db: Database, known: Known,
 def _find_losses(db: Database, asked: list[Asked], streams: list[Stream],
                  stored: dict[Stream, list[Range]], break_ms: int) -> None:
     gateways = marks.load(db, {each.message.gateway for each in asked})
+    earlier = {
+        (each.gateway, key) for each in asked if each.gateway in gateways
+        for key in gateways[each.gateway].earlier_streams(each.question)}
+    if unread := list(earlier - stored.keys()):
+        stored = stored | _stored(db, unread)
     for each, stream in zip(asked, streams):
         if not (gateway := gateways.get(each.gateway)):  # just forgotten
             continue
         numbers = stored[stream]
         for key in gateway.earlier_streams(each.question) - {stream[1]}:
-            earlier = each.gateway, key
-            numbers = merge(numbers + _stored(db, [earlier])[earlier])
+            numbers = merge(numbers + stored[each.gateway, key])
         marks.check(db, gateway, each.question, stream[1], numbers, break_ms)
     marks.save(db, gateways)
 
