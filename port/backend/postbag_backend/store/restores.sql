@@ -40,6 +40,8 @@ CREATE TABLE postbag_loss(
 
 -- The sequence numbers of a loss that have not come back.
 CREATE TABLE postbag_missing(
+  -- Logical replication forbids a DELETE in a table without a key.
+  number {serial},
   gateway text NOT NULL,
   outbox text NOT NULL,
   low bigint NOT NULL,
@@ -48,7 +50,7 @@ CREATE INDEX postbag_missing_outbox ON postbag_missing(gateway, outbox);
 
 -- One row, once `recover` has run.
 CREATE TABLE postbag_recovery(
-  started_ms bigint NOT NULL DEFAULT ({now}),
+  started_ms bigint PRIMARY KEY DEFAULT ({now}),
   backup_ms bigint NOT NULL);
 
 -- How far a gateway's resend is: due, asked, arriving, done or failed. After
