@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The verbs `commands`, `requests`, `cancel` and `forget`."""
+import contextlib
 import json
 import logging
 import shutil
@@ -39,8 +40,9 @@ def show(db: Database, args: Namespace) -> int:
         if is_request:
             remote.check_table(db)
         records, now_ms = rows.newest(db, args.limit), db.now_ms()
-        if not (counts := rows.counts(db)):
-            _warn_if_unknown(db, args.gateway)
+        counts = rows.counts(db)
+    if not counts:
+        _warn_if_unknown(db, args.gateway)
     if args.output == "json":
         print(json.dumps(records))
         return 0
@@ -73,8 +75,8 @@ def cancel(db: Database, args: Namespace) -> int:
             if args.id and not lines and (counts := rows.counts(db)):
                 raise Error(f"{safe(args.id)} no longer waits"
                             f" ({queueing.summary(counts)})")
-        if not lines:
-            _warn_if_unknown(db, args.gateway)
+    if not lines:
+        _warn_if_unknown(db, args.gateway)
     if not lines and args.id is not None:
         raise Error(f"{safe(args.gateway)} has no command {safe(args.id)} to"
                     " cancel; see `commands`, and use `unset` for a setting")
@@ -107,10 +109,12 @@ def forget(db: Database, args: Namespace) -> int:
 
 
 def _warn_if_unknown(db: Database, gateway: str) -> None:
-    if gateway != FLEET and not db.run(
-            "SELECT 1 FROM postbag_gateway WHERE name = ?", gateway):
-        log.warning("no gateway %s is known; `status` lists the names",
-                    safe(gateway))
+    """A role that may not read the gateways gets no warning."""
+    with contextlib.suppress(Error), db.transaction(write=False):
+        if gateway != FLEET and not db.run(
+                "SELECT 1 FROM postbag_gateway WHERE name = ?", gateway):
+            log.warning("no gateway %s is known; `status` lists the names",
+                        safe(gateway))
 
 
 def _queues(db: Database) -> list[commands.Queue]:
