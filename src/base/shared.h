@@ -43,6 +43,8 @@ struct shared {
     /* Set while a command must not wait long for the write lock.  The transport would
      * block the application's main loop meanwhile, which may hold that lock. */
     atomic_uint accepts_briefly;
+    /* Set for `relay --once`, whose caller waits for the outcome of every message. */
+    atomic_uint is_run_once;
     struct meter meter;
     unsigned traits; /* enum db_trait bits that each connection needs */
 };

@@ -245,10 +245,15 @@ int served_outcome(struct served *d)
         return cli_error(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
 
-    /* Calling postbag_drain ends three waits: another relay's batch_wait_ms, the
-     * back end's pause, and receipt_s before the last question.  The call waits
-     * only HURRY_MS, and a timeout is no error.  The caller polls for the delivery. */
-    if ((!postbag_is_owner(d->postbag) || s->receipts) &&
+    /* Calling postbag_drain ends two waits.  If another relay holds the lease, it
+     * may be keeping bulk messages back for up to its batch_wait_ms.  And once all
+     * is sent, the last question for receipts may wait for receipt_s.  The call
+     * waits only HURRY_MS, and a timeout is no error.  The caller polls for the
+     * delivery. */
+    int is_all_sent =
+        !awaits_pending ||
+        stats.delivered >= s->delivered - d->delivered_before + s->pending;
+    if ((!postbag_is_owner(d->postbag) || (s->receipts && is_all_sent)) &&
         postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
         return cli_error(CLI_ERROR, "out of memory");
     return SERVED_NOT_YET;
@@ -464,6 +469,7 @@ static int start_engine(struct served *d)
     if (code != CLI_OK)
         return code;
     served_share_disk(d, d->neighbors);
+    postbag__engine_shared(d->postbag)->is_run_once = d->args->once != 0;
     config_warn_of_programs(c, d->name);
     production_warn_of_replies(c);
     code = consumers_subscribe(&d->handlers, d->postbag, c, d->name);

@@ -83,7 +83,8 @@ static void step_pace(struct receipts *r, int64_t now_us)
 {
     struct meter *m = &r->ctx->shared->meter;
 
-    if (r->is_hurried || r->question.copies > MAX_UNANSWERED ||
+    if (r->is_hurried || r->ctx->shared->is_run_once ||
+        r->question.copies > MAX_UNANSWERED ||
         (!postbag__pace_allows(r, 0, r->list.lanes[0].all) && cannot_wait(r)))
         r->ramp = 0;
     r->is_hurried = 0;

@@ -11,13 +11,14 @@ from test_unconfirmed import HOUR_OLD, RECEIPTS
 
 
 class MockBackend(faultproxy.Proxy):
-    pause_ms, is_silent = 600_000, False
+    pause_ms, is_silent, questions = 600_000, False, 0
 
     def from_client(self, link, first, body):
         if first >> 4 != PUBLISH or self.is_silent:
             return
         topic, _, _, payload = Reader(body).publish(first, 5)
         if topic == "gw/receipts/ask":
+            self.questions += 1
             asked = json.loads(payload)
             answer = {**asked, "have": asked["ask"], "pause_ms": self.pause_ms}
             link.down.put(packet(PUBLISH, 0, text("gw/receipts/answer")
@@ -53,6 +54,14 @@ class Paced(RelayCase):
             self.backend.port, more=RECEIPTS + "receipt_window = 8\n"))
         self.assertEqual(result.returncode, OK, result.err)
         self.wait_for_status(delivered=30, unconfirmed=0)
+
+    def test_once_does_not_ask_after_each_message_of_a_slow_drain(self):
+        for _ in range(5):
+            self.put("t", "x" * 100)
+        result = self.once(self.config(
+            self.backend.port, more=RECEIPTS + "bulk_bytes_rate = 230\n"))
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertLessEqual(self.backend.questions, 2)
 
 
 if __name__ == "__main__":
