@@ -148,10 +148,10 @@ static int is_needed(struct retry *r, int lane, const struct row *row,
                (held->is_parked && !r->probe.rounds[lane].is_sweep));
 }
 
-/* Returns 1 if other messages wait for the held row, 0 if not, or an error. */
+/* Returns 1 if anything waits for the held row, 0 if not, or an error. */
 static int blocks_others(struct retry *r, const struct row *row)
 {
-    if (r->held->limit.is_reached)
+    if (r->held->limit.is_reached || r->ctx->shared->is_run_once)
         return 1;
     return SQL_FIND(r->ctx->db,
         "SELECT 1" HELD_BEHIND " UNION ALL SELECT 1 FROM outbox"

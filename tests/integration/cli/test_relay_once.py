@@ -4,6 +4,18 @@ import unittest
 
 from harness import (Broker, DEADLINE_S, ERROR, OK, REFUSED, Relay, RelayCase,
                      USAGE, wait_for)
+import faultproxy
+
+
+class MockPickyBroker(faultproxy.Proxy):
+    hang_ups = 0
+
+    def from_client(self, link, first, body):
+        is_bad = body.endswith(b"bad value")
+        if is_bad:
+            self.hang_ups += 1
+            link.close()
+        return is_bad
 
 
 class RelayOnce(RelayCase):
@@ -74,6 +86,21 @@ class RelayOnce(RelayCase):
         self.assertIn(f"1 message is not sent: see postbag ls {self.db}",
                       result.err)
         self.assertEqual(self.status()["pending"], 1)
+
+    def test_relay_once_soon_gives_up_a_bad_message_that_is_its_keys_last(self):
+        broker = MockPickyBroker(self.broker().port)
+        self.addCleanup(broker.close)
+        config = self.config(broker.port,
+                             more="[postbag]\nretry_base_ms = 10\n")
+        self.put("t", "good value", "--key", "k")
+        self.assertEqual(self.once(config).returncode, OK)
+        self.put("t", "bad value", "--key", "k")
+        relay = Relay(config, self.path("once.log"), "--once")
+        self.addCleanup(relay.close)
+        wait_for(lambda: relay.process.poll() or broker.hang_ups > 6,
+                 "the end", 3 * DEADLINE_S)
+        self.assertEqual(relay.process.poll(), REFUSED)
+        self.assertEqual(self.status()["dead"], 1)
 
     def test_relay_once_waits_for_the_broker(self):
         broker = self.broker()
