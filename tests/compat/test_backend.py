@@ -212,7 +212,11 @@ class Tests:
 
 class Sqlite:
     name = "sqlite"
-    DEFINITIONS = "SELECT sql FROM sqlite_schema WHERE name GLOB 'postbag_*'"
+    # The view postbag_status gains new problems, and keeps its columns.
+    DEFINITIONS = """
+    SELECT sql FROM sqlite_schema
+    WHERE name GLOB 'postbag_*' AND name <> 'postbag_status' UNION ALL
+    SELECT cid || name FROM pragma_table_info('postbag_status')"""
 
     def empty(self):
         self.env["POSTBAG_BACKEND_DB"] = self.place = self.place + ".new"

@@ -63,18 +63,43 @@ class Released(Case):
         self.assertEqual(self.sql("SELECT has_table_privilege('Night staff',"
                                   " 'postbag_loss', 'DELETE')"), [(False,)])
 
+    def test_view_of_070_keeps_its_users_and_gains_may_lack(self):
+        self.sql("CREATE VIEW mine AS TABLE postbag_status;"
+                 " CREATE ROLE shop; GRANT SELECT ON postbag_status TO shop;"
+                 " CREATE ROLE guest LOGIN;"
+                 " GRANT ALL ON SCHEMA public TO guest, shop;"
+                 " GRANT ALL ON ALL TABLES IN SCHEMA public TO guest")
+        self.worker(url=self.url.replace("user=app", "user=guest")
+                    ).wait_err("until its owner runs `init`")
+        self.call("init", "--db", self.url)
+        self.sql("INSERT INTO postbag_loss(gateway, outbox, since_ms, verdict,"
+                 " unsent) VALUES ('old', '', 0, 'guessed', 0)")
+        self.call("init", "--db", self.url, program=self.old_program)
+        lacking = "SELECT gateway FROM {} WHERE problems ~ 'may_lack'".format
+        self.assertEqual(self.sql(lacking("mine")), [("old",)])
+        self.sql("SET ROLE shop")
+        self.assertEqual(self.sql(lacking("postbag_status")), [("old",)])
+
     def lose_and_upgrade(self):
         self.back_up()
-        self.send(30, *self.boards)
+        self.send(30, *self.boards[:2])
         self.old.end()
         self.restore()
         return self.worker()
 
     def test_backup_of_070_recovers_beside_a_worker_of_070(self):
-        self.lose_and_upgrade()
-        self.old_worker()
+        self.send(20, whole := Board(self, "whole"))
+        workers = self.lose_and_upgrade(), self.old_worker()
+        self.send(5, whole)
+        self.assertNotIn("whole", self.losses())
         self.recover("--wait", 0)
         self.assert_stored()
+        for _ in range(2):
+            self.send(5, *self.boards)
+            self.assertEqual(self.losses(), {})
+        for worker in workers:
+            self.assertTrue(worker.is_running())
+            self.assertNotIn("lacks messages that 'whole'", worker.err())
 
     def test_after_a_rollback_070_shows_and_repairs_the_loss(self):
         worker = self.lose_and_upgrade()

@@ -237,7 +237,7 @@ tests:
         exp_alerts:
           - exp_labels: {gateway: bad, severity: critical}
             exp_annotations:
-              summary: The gateway reports a critical problem
+              summary: The gateway has a critical problem
 
   - interval: 1m
     input_series:

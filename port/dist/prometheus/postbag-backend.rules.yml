@@ -133,7 +133,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: The gateway reports a critical problem
+          summary: The gateway has a critical problem
 
       - alert: PostbagGatewayCertificate
         expr: max without (instance) (postbag_backend_fleet_certificates_expiring) > 0

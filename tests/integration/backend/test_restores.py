@@ -14,6 +14,7 @@ import backend
 import rig
 import samples
 import test_remote
+from postbag_backend import report
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.store import recovery
@@ -79,6 +80,12 @@ class MockBoard:
         self.readings |= {self.kept[seq][1]["id"] for seq in numbers}
         self.deliver(numbers, numbers[0] - 1)
 
+    def send_without_receipts(self, count):
+        self.test.receive(*(
+            samples.message(seq, gateway=self.name, **self.kept[seq][1],
+                            sequence=f"{self.stream}-{seq:020}")
+            for seq in [self.put() for _ in range(count)]))
+
     def deliver(self, numbers, floor):
         self.test.receive(*(
             samples.message(seq, gateway=self.name, **self.kept[seq][1],
@@ -135,15 +142,18 @@ class Rules(test_remote.Verbs):
                 self.db.run(f"DROP TABLE IF EXISTS old_{table}")
                 self.db.run(f"CREATE TABLE old_{table} AS"
                             f" SELECT * FROM postbag_{table}")
-        self.backup_ms, = self.sql("UPDATE old_answering SET heartbeat_ms ="
-                                   " {now} - ? RETURNING heartbeat_ms", 5000)
+        self.backup_ms = now_ms() - 5000
+        self.sql("UPDATE old_answering SET heartbeat_ms = ?", self.backup_ms)
 
-    def restore(self):
+    def load_backup(self):
         with self.db.transaction():
             for table in TABLES:
                 self.db.run(f"DELETE FROM postbag_{table}")
                 self.db.run(f"INSERT INTO postbag_{table}"
                             f" SELECT * FROM old_{table}")
+
+    def restore(self):
+        self.load_backup()
         self.start_worker()
 
     def lose(self, board, count=5):
@@ -187,17 +197,91 @@ class Rules(test_remote.Verbs):
                          ["possible"])
 
     def test_run_that_asked_no_question_leaves_no_gap(self):
-        board = self.board("a")
-        board.restart()
-        self.receive(*(  # These need no receipt.
-            samples.message(seq, gateway="a", **board.kept[seq][1],
-                            sequence=f"{board.stream}-{seq:020}")
-            for seq in [board.put() for _ in range(5)]))
-        self.start_worker()
-        board.restart()
-        board.send()
-        board.report()
-        self.assertEqual(self.sql("SELECT verdict FROM postbag_loss"), [])
+        for _ in "first board", "its replacement":
+            board = self.board("a")
+            board.restart()
+            board.send_without_receipts(5)
+            self.start_worker()
+            board.restart()
+            board.send()
+            board.report()
+            self.assertEqual(self.problems(), {"a": []})
+
+    def test_numbers_of_an_earlier_board_hide_no_loss(self):
+        for name, first, last in ("below", 1, 9), ("above", 5, 20):
+            earlier = MockBoard(self, name)
+            earlier.skip(first - 1)
+            earlier.send_without_receipts(last - earlier.seq)
+            board = self.board(name)
+            board.send()
+            self.lose(board)
+            board.send()
+            board.report()
+            self.assertEqual(self.problems()[name], ["may_lack"])
+        self.recover()
+        self.assertFalse(any(map(self.missing, self.boards.values())))
+
+    def test_recover_trusts_no_numbers_that_only_one_consumer_has(self):
+        kept, purged = self.board("kept"), self.board("purged")
+        Heartbeat("other").beat(self.db)
+        self.intake = Intake(Writer(self.db, Topics(), lambda *_: None, False,
+                                    "other"), self.fail)
+        kept.send(2)
+        purged.send(2)
+        self.back_up()  # The default consumer has yet to read these.
+        self.restore()
+        purged.purge(keep=1)
+        self.recover(code=3)
+        self.assertFalse(self.missing(kept))
+        self.assertEqual(self.problems(), {"kept": [], "purged": ["may_lack"]})
+
+    def test_uncertain_loss_has_the_lower_severity_everywhere(self):
+        a = self.board("a")
+        self.lose(a)
+        for event, problem, level, word in (
+                (a.send, "may_lack", 1, "WARNING"),
+                (a.report, "lost_confirmed", 2, "CRITICAL")):
+            event()
+            with self.subTest(problem):
+                self.assertRegex(self.call("status"), f"a +{word}.*{problem}")
+                self.assertIn(f'severity{{gateway="a"}} {level}\n',
+                              metrics.of_database(self.db, 9))
+                page = str(gateway_page.render(self.db, {"name": "a"}))
+                self.assertEqual(page.count(f">{word}<"), 2)
+                self.assertEqual(
+                    self.sql("SELECT severity, problems FROM postbag_status"),
+                    [(level, problem)])
+
+    def test_replaced_board_fails_recover_until_it_is_dismissed(self):
+        self.board("before")
+        self.board("before")
+        self.lose(self.board("a"))
+        self.board("a")
+        for _ in range(2):
+            text = self.recover(code=3)
+            self.assertIn("a is a new board", text)
+            self.assertNotIn("before is", text)
+            self.start_worker()
+        self.call("recover", "--dismiss=a")
+        self.assertNotIn("new board", self.recover())
+
+    def test_backup_that_knows_no_board_waits_for_one(self):
+        self.back_up()
+        a = self.board("a")
+        self.restore()
+        self.recover(code=6)
+        a.restart()
+        self.assertIn("newer than the backup", self.recover())
+        self.assertFalse(self.missing(a))
+
+    def test_second_restore_names_its_own_backup(self):
+        self.board("a")
+        for hours in 48, 2:
+            self.back_up()
+            self.sql("UPDATE old_answering SET heartbeat_ms = ?",
+                     backup_ms := now_ms() - hours * HOUR_MS)
+            self.restore()
+            self.assertIn(report.date(backup_ms), self.recover())
 
     def test_loss_of_a_restarted_or_new_board_is_reported(self):
         old, whole = self.board("old"), self.board("whole")
@@ -226,6 +310,8 @@ class Rules(test_remote.Verbs):
             a.report()
             a.send()
             self.start_worker()
+        self.lose(a)
+        a.send()
         start = datetime.fromtimestamp(start_ms // 1000, UTC)
         period = f"lacks messages delivered from {start:%FT%TZ} until"
         self.assertIn(period, self.call("status"))
@@ -234,6 +320,57 @@ class Rules(test_remote.Verbs):
         self.call("recover")
         self.work()
         self.assertEqual(a.asked_since, [start_ms])
+
+    def test_report_during_a_watch_does_not_advance_the_start(self):
+        a = self.board("a")
+        start_ms = a.report_ms
+        self.lose(a)
+        a.report()
+        a.deliver([a.put()], floor=3)
+        self.start_worker()
+        self.recover()
+        self.assertEqual(a.asked_since, [start_ms])
+
+    def test_loss_of_a_board_that_returns_days_later_is_reported(self):
+        a = self.board("a")
+        self.lose(a)
+        self.sql("UPDATE postbag_mark SET asked_ms = asked_ms - ?",
+                 9 * 24 * HOUR_MS)
+        self.sql("DELETE FROM postbag_break")  # as after a week
+        a.restart()
+        a.send()
+        self.assertEqual(self.problems(), {"a": ["lost_confirmed"]})
+
+    def test_failover_under_a_running_worker_is_noticed(self):
+        old = self.board("old")
+        self.back_up()
+        old.send()
+        new = self.board("new")
+        self.load_backup()
+        self.intake.writer.note_break()
+        for board in old, new:
+            board.report()
+            board.send()
+        self.assertEqual(self.problems(),
+                         {"old": ["lost_confirmed"], "new": ["may_lack"]})
+
+    def test_earlier_drops_excuse_no_loss(self):
+        a = MockBoard(self, "a")
+        a.skip(9)
+        a.report()
+        a.send()
+        self.lose(a)
+        a.report()
+        a.send()
+        self.assertEqual(self.problems(), {"a": ["lost_confirmed"]})
+
+    def test_dead_message_after_a_restart_is_no_loss(self):
+        a = self.board("a")
+        self.start_worker()
+        a.skip()
+        a.send()
+        self.receive(samples.health(delivered=a.delivered, dead=1))
+        self.assertEqual(self.problems(), {"a": ["dead"]})
 
     def test_unsent_messages_and_a_tested_board_raise_no_alarm(self):
         early, late = self.board("early"), self.board("late")
@@ -271,6 +408,7 @@ class Rules(test_remote.Verbs):
             self.ask("resend", "a", "--since", since)
             self.work()
             self.assertEqual(self.problems()["a"], problems)
+            self.assertNotIn("for good", self.call("status"))
 
     def test_purged_messages_stay_a_problem_until_it_is_dismissed(self):
         a, quiet = self.board("a"), self.board("quiet")
@@ -349,7 +487,7 @@ class Rules(test_remote.Verbs):
             board.send()
             self.work()
             self.assertEqual(board.asked_since, [self.backup_ms])
-        self.assertIn("a is a new board", self.call("recover"))
+        self.call("recover")  # The old board has resent all that it had.
         self.sql("UPDATE postbag_recovery SET started_ms = started_ms - ?",
                  7 * 24 * HOUR_MS)
         self.board("later")

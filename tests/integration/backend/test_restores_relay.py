@@ -163,6 +163,8 @@ class Sqlite(Case):
         self.assert_stored(lost=purged.readings[20:-len(kept)])
         self.assertEqual(self.losses(), {"purged": "lost_confirmed"})
         self.recover("--dismiss=purged", 0)
+        self.assertIn("replaced is a new board", self.recover("--wait", 3))
+        self.recover("--dismiss=replaced", 0)
         self.recover("--wait", 0)
         self.wait_rows("postbag_request WHERE name = 'resend'", 6)
 

@@ -12,23 +12,25 @@ from ..db.database import Database, Row, Unavailable
 from ..model import Error
 from ..protocol.settings_document import FLEET
 from ..protocol.topics import MAX_NAME_LENGTH
-from ..store import commands, consumers, losses, recovery, requests, schema
+from ..store import (breaks, commands, consumers, losses, recovery, requests,
+                     schema)
 from ..store.listing import Selection
 from . import queueing, remote
 
 PROGRESS_S = 2
+MOST_PERIODS = 5
 RULE = ("Handlers run again for the messages that return. A command that a"
         " handler inserts runs twice, unless its id follows from its cause and"
         " its gateway.")
+LATE = ("A board that is newer than the backup is unknown until it reports."
+        " For a week, the workers then ask it too; run `recover` again to see"
+        " the result.")
 STATES = f"""
 SELECT g.name, CASE WHEN r.state = 'done' OR r.state = 'failed' THEN r.state
   WHEN NOT online THEN 'away' ELSE coalesce(r.state, 'due') END, detail
 FROM postbag_presence AS g LEFT JOIN postbag_resend AS r ON r.gateway = g.name
 LEFT JOIN postbag_request ON id = request
 WHERE length(g.name) BETWEEN 1 AND {MAX_NAME_LENGTH} ORDER BY 1"""
-REPLACED = """
-SELECT gateway FROM postbag_mark GROUP BY gateway
-HAVING count(*) > 1 AND max(first_ms) > ? ORDER BY 1"""
 UNFINISHED = {"away": "is away, and resends when it returns",
               "asked": "has not answered", "arriving": "is still resending",
               "failed": "has not resent",
@@ -43,13 +45,14 @@ def recover(db: Database, args: Namespace) -> int:
         return _dismiss(db, args.dismiss)
     with db.transaction():
         backup_ms = recovery.start(db)
-    print(f"Recovering what followed {report.date(backup_ms)}.", RULE,
-          sep="\n", flush=True)
+        periods = _periods(db, backup_ms)
+    print(f"Recovering what was delivered {periods}.", RULE, sep="\n",
+          flush=True)
     _wait(db, args.timeout or (math.inf if args.wait
                                else remote.DEFAULT_WAIT_S))
     with db.transaction(write=False):
         rows, lost = db.run(STATES), losses.read(db)
-        replaced = db.run(REPLACED, backup_ms)
+        replaced = recovery.replaced(db)
         remote.explain_silence(db, Selection(
             requests.QUEUE, "id IN (SELECT request FROM postbag_resend)", ()))
     print(_summary(rows))
@@ -57,22 +60,37 @@ def recover(db: Database, args: Namespace) -> int:
         if state in UNFINISHED:
             reason = f": {detail}" if state == "failed" and detail else ""
             print(report.safe(name), report.safe(UNFINISHED[state] + reason))
-    for name, in replaced:
+    for name in replaced:
         print(f"{report.safe(name)} is a new board; if the old one delivered"
-              " anything after the backup, that cannot return")
+              " anything after the backup, that is lost for good")
     for loss in lost:
         print(f"{report.safe(loss.gateway)}: {report.loss(loss)}")
+    print(LATE)
     if _is_waiting(rows):
         for problem in consumers.problems(db):
             log.warning("%s", problem)
         log.info("the workers go on; `recover --wait` waits for the rest")
         return queueing.EXIT_CODES["waiting"]
-    has_failed = lost or any(state == "failed" for _, state, _ in rows)
+    if lost or replaced:
+        log.info("`recover --dismiss GATEWAY` accepts a loss")
+    has_failed = lost or replaced or any(row[1] == "failed" for row in rows)
     return queueing.EXIT_CODES["rejected" if has_failed else "answered"]
 
 
+def _periods(db: Database, backup_ms: int) -> str:
+    """Any of the recent breaks may be a restore, so this names the longest."""
+    found = [(start, end) for start, end in breaks.recent(db)
+             if start >= backup_ms and end - start > breaks.RESTART_MS]
+    found.sort(key=lambda each: each[0] - each[1])
+    return ", and ".join(
+        f"from {report.date(start)} until {report.date(end)}"
+        for start, end in sorted(found[:MOST_PERIODS])
+    ) or f"after {report.date(backup_ms)}"
+
+
 def _is_waiting(rows: list[Row]) -> bool:
-    return any(state not in ("done", "failed") for _, state, _ in rows)
+    """A backup that knows no gateway waits for the first."""
+    return not rows or any(row[1] not in ("done", "failed") for row in rows)
 
 
 def _summary(rows: list[Row]) -> str:
@@ -99,13 +117,15 @@ def _wait(db: Database, timeout_s: float) -> None:
 def _dismiss(db: Database, gateway: str) -> int:
     with db.transaction():
         commands.lock(db)
-        names = {each.gateway for each in losses.read(db)
-                 if gateway in (each.gateway, FLEET)}
+        names = {each.gateway for each in losses.read(db)}
+        names = {name for name in names.union(recovery.replaced(db))
+                 if gateway in (name, FLEET)}
         if not names and gateway != FLEET:
             raise Error(f"{report.safe(gateway)} has no loss")
         db.run("SELECT 1 FROM postbag_gateway WHERE ? IN (name, ?)"
                " ORDER BY number {for_update}", gateway, FLEET)
         for name in names:
             losses.dismiss(db, name)
+            recovery.forget_old_boards(db, name)
     print(f"Dismissed the losses of {report.plural(len(names), 'gateway')}.")
     return 0

@@ -13,11 +13,14 @@ from ..protocol import totals
 from . import ranges
 
 OPEN = "open"  # No health report has covered its numbers yet.
-GUESSED = "guessed"  # The numbers precede all that the database has seen.
+GUESSED = "guessed"  # The numbers cannot show whether anything is lost.
 POSSIBLE = "possible"  # The gateway may have had other reasons for the gap.
 CERTAIN = "certain"
-MAY_LACK = (f"SELECT gateway FROM postbag_loss WHERE verdict <> '{CERTAIN}'"
-            " EXCEPT SELECT gateway FROM postbag_gap WHERE lost")
+SEVERITIES = f"""SELECT gateway, max(severity) AS severity FROM (
+  SELECT gateway, 1 AS severity FROM postbag_loss WHERE verdict <> '{CERTAIN}'
+  UNION ALL SELECT gateway, 2 FROM postbag_gap WHERE lost) AS losses
+GROUP BY gateway"""
+MAY_LACK = f"SELECT gateway FROM ({SEVERITIES}) AS s WHERE severity = 1"
 ONE = "WHERE gateway = ? AND outbox = ?"
 PASS = "UPDATE postbag_mark SET passed_ms = {now} WHERE gateway = ?"
 log = logging.getLogger(__name__)

@@ -7,6 +7,7 @@ a *watch*, which covers the numbers up to the first question after a break,
 and only if it is longer than that gateway's usual gaps.
 """
 import re
+from collections import defaultdict
 from dataclasses import dataclass, field, fields
 
 from ..db.database import Database, json_array
@@ -135,19 +136,21 @@ def check(db: Database, gateway: Gateway, question: Question, stream: int,
 def _note_gaps(db: Database, gateway: Gateway, outbox: str,
                gaps: list[Range]) -> None:
     mark = gateway.marks[outbox]
-    # A run of the relay that asked no question has left its numbers under a
-    # key that names no outbox. They count unless there is another outbox.
-    if gaps and gaps[0][0] <= mark.watch and len(gateway.marks) == 1:
+    ambiguous: list[Range] = []
+    if gaps and gaps[0][0] <= mark.watch:
+        # A run of the relay that asked no question has left its numbers under
+        # a key that names no outbox. So has an earlier board, but its numbers
+        # hardly ever fit between two questions of this one.
+        runs, last = _runs(db, gateway), max(mark.watch, gaps[-1][1])
         gaps = ranges.without(gaps, ranges.merge(
-            (low, high) for low, high in db.run(
-                "SELECT low, high FROM postbag_sequence JOIN postbag_gateway"
-                " ON gateway = number WHERE name = ?", gateway.name)))
+            run for run in runs if mark.floor < run[0] and run[1] <= last))
+        ambiguous = ranges.common(gaps, ranges.merge(runs))
     watched = ranges.common(gaps, [(0, mark.watch)])
     if any(high - low >= mark.usual_gap for low, high in watched):
         # Its first messages may have gone to a test bench or another database.
-        verdict = losses.GUESSED if watched[0][0] == 1 else losses.OPEN
-        losses.add(db, gateway.name, outbox, watched, mark.since_ms, verdict,
-                   mark.unsent)
+        is_guess = watched[0][0] == 1 or ambiguous
+        losses.add(db, gateway.name, outbox, watched, mark.since_ms,
+                   losses.GUESSED if is_guess else losses.OPEN, mark.unsent)
         gateway.with_loss.add(outbox)
         gaps = ranges.without(gaps, watched)
     for low, high in gaps:
@@ -155,6 +158,18 @@ def _note_gaps(db: Database, gateway: Gateway, outbox: str,
         if low > 1:  # It only doubles, so that one long gap hides no loss.
             mark.usual_gap = max(mark.usual_gap, min(
                 2 * (high - low + 1), 2 * mark.usual_gap + 1, MAX_USUAL_GAP))
+
+
+def _runs(db: Database, gateway: Gateway) -> list[Range]:
+    """The stored ranges of each stream that no mark names."""
+    named = {mark.stream for mark in gateway.marks.values()}
+    streams = defaultdict(list)
+    for stream, low, high in db.select(
+            "stream, low, high", "postbag_sequence JOIN postbag_gateway"
+            " ON gateway = number WHERE name = ?", gateway.name):
+        if stream not in named:
+            streams[stream].append((low, high))
+    return [run for each in streams.values() for run in ranges.merge(each)]
 
 
 def _first_mark(db: Database, gateway: Gateway, outbox: str) -> Mark:

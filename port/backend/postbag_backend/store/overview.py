@@ -3,7 +3,7 @@
 from typing import Any
 
 from ..db.database import Database
-from .losses import MAY_LACK
+from .status_view import WITH_LOSSES
 
 Record = dict[str, Any]
 
@@ -54,24 +54,23 @@ def source(db: Database) -> str:
         silent = "a.gateway IS NOT NULL"
         activity = ("LEFT JOIN postbag_activity AS a"
                     " ON a.gateway = j.gateway AND no_messages")
-    lacks, lacking = "false", ""
+    judged = "postbag_judged"
     if db.has_table("postbag_loss") and db.run(
-            "SELECT 1 FROM postbag_loss LIMIT 1"):
-        lacks = "l.gateway IS NOT NULL"
-        lacking = f"LEFT JOIN ({MAY_LACK}) AS l ON l.gateway = j.gateway"
+            "SELECT 1 FROM postbag_loss UNION ALL"
+            " SELECT 1 FROM postbag_gap WHERE lost LIMIT 1"):
+        judged = f"({WITH_LOSSES})"
     return f"""(SELECT j.gateway, online, contact_ms, backlog,
       waiting_commands, unknown_commands, dead_letters, health,
-      CASE WHEN severity = 0 AND (differs_ms IS NOT NULL OR {silent}
-        OR {lacks}) THEN 1 ELSE severity END AS severity,
+      CASE WHEN severity = 0 AND (differs_ms IS NOT NULL OR {silent})
+        THEN 1 ELSE severity END AS severity,
       CASE WHEN differs_ms IS NULL THEN problems
         ELSE problems || ' settings_differ' END ||
-      CASE WHEN {lacks} THEN ' may_lack' ELSE '' END ||
       CASE WHEN {silent} THEN ' no_messages' ELSE '' END AS problems,
       differs_ms AS settings_differ_ms, cause AS settings_cause,
       reason AS settings_reason
-    FROM postbag_judged AS j LEFT JOIN postbag_setting_state AS s
+    FROM {judged} AS j LEFT JOIN postbag_setting_state AS s
       ON s.gateway = j.gateway AND differs_ms IS NOT NULL
-    {activity} {lacking})"""
+    {activity})"""
 
 
 def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",

@@ -23,6 +23,8 @@ HAS_WORK = f"""(EXISTS (SELECT 1 FROM {STANDING})
 HAS_OLD_FLOOR = """EXISTS (SELECT 1 FROM postbag_gateway AS g
   JOIN postbag_floor AS f ON f.gateway = g.number WHERE g.name = r.gateway)"""
 HAS_ASKED = "m.asked_ms >= (SELECT max(noted_ms) FROM postbag_break)"
+# A mark counts a number as stored once any of the consumers has it.
+HAS_SEVERAL_CONSUMERS = "(SELECT count(*) FROM postbag_consumer) > 1"
 # The time is that of the last report before the break, from the latest outbox.
 SINCE = f"""(SELECT CASE WHEN {HAS_ASKED} THEN m.since_ms ELSE report_ms END
   FROM postbag_mark AS m WHERE m.gateway = name
@@ -38,6 +40,7 @@ ON CONFLICT DO NOTHING"""
 # tells: the gateway is done if no number has been missing since that break.
 CHECK = f"""
 UPDATE postbag_resend AS r SET state = CASE WHEN checked >= watch
+  AND NOT {HAS_SEVERAL_CONSUMERS}
   AND NOT EXISTS (SELECT 1 FROM postbag_break
     WHERE noted_ms BETWEEN began_ms AND passed_ms)
   AND NOT EXISTS (SELECT 1 FROM postbag_loss AS l WHERE l.gateway = r.gateway
@@ -52,7 +55,8 @@ UPDATE postbag_resend AS r SET state = 'due' WHERE state = 'checking'
 # The second column says whether the marks may have missed a loss.
 FINISHED = f"""
 SELECT name, passed_ms >= coalesce((SELECT backup_ms FROM {STANDING}),
-  r.since_ms), r.outbox, r.since_ms, purged_before_ms, floor >= target
+    r.since_ms) OR {HAS_SEVERAL_CONSUMERS},
+  r.outbox, r.since_ms, purged_before_ms, floor >= target
 FROM postbag_resend AS r JOIN postbag_mark USING (gateway, outbox)
 JOIN postbag_gateway ON name = gateway
 WHERE state = 'arriving' AND checked >= target AND (floor >= target
@@ -66,6 +70,14 @@ FROM postbag_resend AS r JOIN postbag_request AS q ON q.id = request
 JOIN postbag_request AS p ON p.gateway = r.gateway AND p.name = 'inspect'
   AND p.state = 'answered' AND p.created_ms > q.settled_ms
 WHERE r.state = 'asked' OR r.state = 'arriving' AND {HAS_OLD_FLOOR}"""
+# The gateways whose board changed across a break that the recovery covers.
+REPLACED = """
+SELECT DISTINCT name FROM postbag_gateway JOIN postbag_mark AS m
+  ON gateway = name JOIN postbag_recovery ON first_ms > backup_ms
+JOIN postbag_break ON heartbeat_ms >= backup_ms AND noted_ms <= started_ms
+  AND noted_ms <= first_ms
+WHERE noted_ms > (SELECT max(asked_ms) FROM postbag_mark
+  WHERE gateway = name AND first_ms < m.first_ms) ORDER BY 1"""
 
 
 def start(db: Database) -> int:
@@ -154,6 +166,19 @@ def note_new_outbox(db: Database, name: str, outbox: str) -> None:
            " AND state IN ('arriving', 'done', 'checking')", name, outbox)
     db.run("INSERT INTO postbag_resend(gateway, since_ms) SELECT ?, backup_ms"
            f" FROM {STANDING} ON CONFLICT DO NOTHING", name)
+
+
+def replaced(db: Database) -> list[str]:
+    """The gateways whose old board cannot resend. Nothing shows whether it
+    has delivered anything after the backup."""
+    return [name for name, in db.run(REPLACED)]
+
+
+def forget_old_boards(db: Database, name: str) -> None:
+    """Takes the gateway off the list of `replaced`."""
+    db.run("DELETE FROM postbag_mark WHERE gateway = ? AND asked_ms <"
+           " (SELECT max(first_ms) FROM postbag_mark WHERE gateway = ?)",
+           name, name)
 
 
 def _loss_start(db: Database, name: str) -> int | None:

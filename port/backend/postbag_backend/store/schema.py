@@ -8,7 +8,7 @@ from importlib import resources
 
 from ..db.database import Database
 from ..model import Error
-from . import message_index, settings_events
+from . import message_index, settings_events, status_view
 
 VERSION = 1
 RELEASED_NAME = "postbag-backend"
@@ -38,6 +38,7 @@ def create(db: Database) -> None:
             for table in _add_missing(db, file):
                 if file in BOOKKEEPING and not is_new:
                     db.copy_grants("postbag_worker", table)
+        status_view.update(db)
         if not had_settings:
             settings_events.create_triggers(db)
         if not db.run("SELECT 1 FROM postbag_name"):

@@ -76,7 +76,7 @@ def _facts(row: Record, health: dict[str, Any], now_ms: int) -> Html:
 
 
 def _problems(row: Record, health: dict[str, Any], now_ms: int) -> Html:
-    grades = health.get("problems") or {}
+    grades = (health.get("problems") or {}) | {"lost_confirmed": "CRITICAL"}
     levels = {name: 2 if grades.get(name) == "CRITICAL" else 1
               for name in row["problems"].split()}
     topic = _reported_text(health, "refused_topic")

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: MIT
+"""Adds the losses to the public view postbag_status. Its columns stay as they
+are, and workers of earlier releases do not read it."""
+import logging
+
+from ..db.database import Database
+from ..db.sqlite import Sqlite
+from .losses import SEVERITIES
+
+# This is postbag_judged, with `may_lack` and the severity of each loss.
+WITH_LOSSES = f"""
+SELECT j.gateway, CASE WHEN l.severity > j.severity THEN l.severity
+    ELSE j.severity END AS severity,
+  online, contact_ms, backlog, waiting_commands, unknown_commands,
+  dead_letters, CASE WHEN l.severity = 1 THEN trim(problems || ' may_lack')
+    ELSE problems END AS problems, health
+FROM postbag_judged AS j
+LEFT JOIN ({SEVERITIES}) AS l ON l.gateway = j.gateway"""
+VIEW = f"""VIEW postbag_status AS SELECT * FROM ({WITH_LOSSES}) AS gateways
+ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
+  waiting_commands DESC, coalesce(contact_ms, 0), gateway"""
+SQLITE = "SELECT sql, true FROM sqlite_schema WHERE name = 'postbag_status'"
+POSTGRESQL = """
+SELECT pg_get_viewdef(oid), pg_has_role(relowner, 'USAGE')
+  AND has_schema_privilege(relnamespace, 'CREATE')
+  AND relnamespace = to_regnamespace(quote_ident(current_schema()))
+FROM pg_class WHERE oid = to_regclass('postbag_status')"""
+log = logging.getLogger(__name__)
+
+
+def update(db: Database) -> None:
+    """Keeps the view's grants, and the application's views that use it."""
+    is_sqlite = isinstance(db, Sqlite)
+    (text, may_replace), = db.run(SQLITE if is_sqlite else POSTGRESQL)
+    if "postbag_loss" in text:
+        return
+    if not may_replace:
+        log.warning("the view postbag_status omits the problem may_lack until"
+                    " its owner runs `init` in its schema")
+    elif is_sqlite:
+        db.run("DROP VIEW postbag_status")
+        db.run(f"CREATE {VIEW}")
+    else:
+        db.run(f"CREATE OR REPLACE {VIEW}")
