@@ -17,8 +17,9 @@ import test_remote
 from postbag_backend import report
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import recovery
+from postbag_backend.store import recovery, schema
 from postbag_backend.web import gateway_page, metrics
+from postbag_backend.worker import prune
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
@@ -264,6 +265,15 @@ class Rules(test_remote.Verbs):
             self.start_worker()
         self.call("recover", "--dismiss=a")
         self.assertNotIn("new board", self.recover())
+
+    def test_marks_of_earlier_boards_go_after_a_week(self):
+        _, *staying = map(self.board, "aabc")
+        self.sql("UPDATE postbag_mark SET first_ms = first_ms - ?,"
+                 " asked_ms = asked_ms - ?", *[8 * 24 * HOUR_MS] * 2)
+        staying.append(self.board("b"))
+        prune.tidy(self.db)
+        self.assertCountEqual(self.sql("SELECT outbox FROM postbag_mark"),
+                              [each.outbox for each in staying])
 
     def test_backup_that_knows_no_board_waits_for_one(self):
         self.back_up()
@@ -567,6 +577,26 @@ class Postgresql(Rules, unittest.TestCase):
 
     def new_database(self):
         return backend.empty_postgresql().url()
+
+    def assert_view_stays(self, reason):
+        with self.assertLogs("postbag_backend", "WARNING") as logged:
+            schema.create(self.db)
+        self.assertRegex(logged.output[0], f"omits may_lack.*{reason}")
+
+    def test_reader_of_the_old_view_does_not_block_an_upgrade(self):
+        self.sql("CREATE OR REPLACE VIEW postbag_status"
+                 " AS TABLE postbag_judged")
+        self.sql("SET statement_timeout = 5000")
+        reader = self.db.twin()
+        self.addCleanup(reader.close)
+        with reader.transaction():
+            reader.run("TABLE postbag_status")
+            self.assert_view_stays("lock timeout")
+
+    def test_view_with_the_users_options_is_not_replaced(self):
+        self.sql("CREATE OR REPLACE VIEW postbag_status"
+                 " WITH (security_barrier) AS TABLE postbag_judged")
+        self.assert_view_stays("options")
 
 
 if __name__ == "__main__":

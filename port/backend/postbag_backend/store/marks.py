@@ -90,13 +90,24 @@ def save(db: Database, gateways: dict[int, Gateway]) -> None:
     """Stores the marks, which replace the floors of release 0.7.0."""
     db.run(SAVE, json_array(
         (each.name, outbox, *vars(mark).values()) for each in gateways.values()
-        for outbox, mark in each.marks.items()))
+        for outbox, mark in each.marks.items()
+        if mark.asked_ms == each.now_ms))
     # With a backlog, an earlier report may not count the gap's messages yet.
     losses.judge(db, [each.name for each in gateways.values()
                       if each.with_loss and not each.report.pending])
     if old := [[number] for number in gateways if gateways[number].old_floors]:
         db.run("DELETE FROM postbag_floor WHERE gateway IN (SELECT"
                " CAST(value->0 AS integer) FROM {rows})", json_array(old))
+
+
+def prune(db: Database) -> None:
+    """Deletes the marks of outboxes that were replaced over a week ago. A
+    gateway with its database in RAM has a new outbox at each boot."""
+    db.run("""DELETE FROM postbag_mark AS m WHERE EXISTS (
+        SELECT 1 FROM postbag_mark WHERE gateway = m.gateway
+          AND first_ms > m.asked_ms AND first_ms < {now} - ?)
+      AND NOT EXISTS (SELECT 1 FROM postbag_loss
+        WHERE gateway = m.gateway AND outbox = m.outbox)""", breaks.WEEK_MS)
 
 
 def check(db: Database, gateway: Gateway, question: Question, stream: int,

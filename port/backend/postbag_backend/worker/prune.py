@@ -7,7 +7,7 @@ ids of a forgotten gateway age by the calendar.
 """
 from ..db.database import Database
 from ..settings import sync
-from ..store import breaks
+from ..store import breaks, marks
 
 STEP_ROWS = 2000
 STEP_GATEWAYS = 20
@@ -69,6 +69,7 @@ def tidy(db: Database) -> None:
         db.run("DELETE FROM postbag_attempt WHERE began_ms < {now} - 86400000")
         db.run("DELETE FROM postbag_break WHERE noted_ms < {now} - ?",
                breaks.WEEK_MS)
+        marks.prune(db)
         for table in ("postbag_handler", "postbag_behind"):
             db.run(f"DELETE FROM {table}"
                    " WHERE worker NOT IN (SELECT id FROM postbag_worker)")
