@@ -5,13 +5,15 @@ import tempfile
 import unittest
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from unittest import mock
 
 import backend
 import faultproxy
 import mqttwire
 import rig
 import workers
-from postbag_backend.worker import prune
+from postbag_backend.protocol.topics import Topics
+from postbag_backend.worker import prune, survey
 from samples import bare, health, message
 from test_tables import Tables
 
@@ -89,6 +91,32 @@ class Rules(Tables):
 class Sqlite(Rules, unittest.TestCase):
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
+
+    def survey(self, each_s):
+        """Returns the duration of each fetch from a mock of a broker that
+        needs this time for a subscription, and that of the whole survey."""
+        self.receive(*(health(gateway=f"g{n}") for n in range(500)))
+        link = mock.Mock(is_unsubscribing=False)
+        fetched, durations, now = [], [], 0
+        link.fetch_retained = fetched.extend
+        tested = survey.Survey(Topics())
+        tested.note_connect()
+        with mock.patch("time.monotonic", lambda: now):
+            while (before := len(fetched)) < 500:
+                tested.step(self.db, link)
+                if spent := (len(fetched) - before) * each_s:
+                    link.fetch_s = spent
+                    durations.append(spent)
+                now += max(spent, 0.25)
+        return durations, now
+
+    def test_slow_subscriptions_leave_the_connection_to_the_messages(self):
+        durations, whole_s = self.survey(0.02)
+        self.assertLess(max(durations[1:]), 0.3)
+        self.assertLess(sum(durations), whole_s / 3)
+
+    def test_quick_subscriptions_cause_no_rest(self):
+        self.assertLess(self.survey(0.0003)[1], 2)
 
 
 class Postgresql(Rules, unittest.TestCase):

@@ -106,6 +106,8 @@ class Connection:
         self.may_be_taken_over = True  # unless the broker gives another reason
         self.received = self.received_retained = 0
         self.waited_s = 0.0  # for the broker, in `poll`
+        self.fetch_s = 0.0  # from the last `fetch_retained` to its UNSUBACK
+        self._fetch_began = 0.0
         self._unsubscribing: set[int | None] = set()  # packet ids
         self._subscription = subscription
         self._receive = receive
@@ -262,7 +264,7 @@ class Connection:
         """The broker queues their retained messages for a subscription, which
         ends at once. It may refuse that without ending the connection."""
         assert self.subscribed
-        self.has_fetched = True
+        self.has_fetched, self._fetch_began = True, time.monotonic()
         for at in range(0, len(topics), MOST_FILTERS):
             some = topics[at:at + MOST_FILTERS]
             self._call(lambda: self._client.subscribe(
@@ -428,6 +430,7 @@ class Connection:
     def _on_unsubscribe(self, _client: Client, _data: None, mid: int,
                         *_: object) -> None:
         self._unsubscribing.discard(mid)
+        self.fetch_s = time.monotonic() - self._fetch_began
 
     def _on_subscribe(self, _client: Client, _data: None, _mid: int,
                       reasons: Sequence[Reason],

@@ -16,6 +16,9 @@ from ..protocol.topics import Topics
 from ..store.commands import NOT_MQTT
 
 STEP_GATEWAYS = 96
+# RabbitMQ delivers no message while it stores subscriptions. So a step shrinks
+# to this duration, and a pause of a multiple of its duration follows.
+STEP_S, PAUSE_FACTOR, LONGEST_PAUSE_S = 0.25, 3, 10
 # The rest after a survey grows with the fleet, which bounds the surveys' cost.
 REST_S, REST_PER_GATEWAY_S = 2, 0.02
 # Some brokers disconnect a client for a subscription that they do not allow.
@@ -40,7 +43,8 @@ class Survey:
         self._names: deque[str] = deque()
         self._with_will: set[str] = set()  # at their last fetch
         self._is_wanted = self._is_fetching = False
-        self._start_at = 0.0
+        self._start_at = self._step_at = 0.0
+        self._step_size = STEP_GATEWAYS
         self._breaks = 0  # of connections, in successive fetches
 
     def note_connect(self) -> None:
@@ -80,14 +84,22 @@ class Survey:
             return
         if self._is_fetching:
             self._is_fetching, self._breaks = False, 0
+            self._adapt(link.fetch_s)
+        if time.monotonic() < self._step_at:
+            return
         if (self._is_wanted and not self._names
                 and time.monotonic() >= self._start_at):
             self._start(db)
-        if count := min(len(self._names), STEP_GATEWAYS):
-            self._is_fetching = True
+        if count := min(len(self._names), self._step_size):
+            self._is_fetching, self._step_at = True, time.monotonic()
             link.fetch_retained([
                 self._topics.join(self._names.popleft(), self._topics.health)
                 for _ in range(count)])
+
+    def _adapt(self, fetch_s: float) -> None:
+        self._step_at += fetch_s + min(PAUSE_FACTOR * fetch_s, LONGEST_PAUSE_S)
+        size = int(self._step_size * STEP_S / max(fetch_s, STEP_S / 2))
+        self._step_size = min(max(size, broker.MOST_FILTERS), STEP_GATEWAYS)
 
     def _start(self, db: Database) -> None:
         with db.transaction(write=False):
