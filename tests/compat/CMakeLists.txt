@@ -68,7 +68,9 @@ if(NOT POSTBAG_SANITIZE)
   compat_test_of(backend backend_postgresql Postgresql040 Postgresql050
     Postgresql060 Postgresql070)
   compat_test(backend_restores)
-  postbag_label(prove compat_backend_postgresql compat_backend_restores)
+  compat_test(backend_roles)
+  postbag_label(prove compat_backend_postgresql compat_backend_restores
+    compat_backend_roles)
   compat_test(layout)
   if(POSTBAG_INSTALL)
     compat_test(starter)

@@ -120,7 +120,8 @@ class Database(ABC):
         """During `call`, undoes the settings that could hide the tables."""
 
     def copy_grants(self, model: str, table: str) -> None:
-        """Lets each role read and write a new table as it may the model."""
+        """Lets the model's readers read a new table. A role that may change
+        the model in any way may change the table in all ways."""
 
     def is_pooled(self) -> bool:
         """Whether the open connection leads through a pooler."""

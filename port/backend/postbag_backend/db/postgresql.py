@@ -69,8 +69,10 @@ RESTORE = """SELECT set_config(name, value, false)
     FROM (VALUES ('role', ?), ('search_path', ?)) AS saved(name, value)
     WHERE current_setting(name) <> value"""
 # The roles' names are quoted. The owner is among them.
-GRANTS = """SELECT privilege_type, CASE grantee WHEN 0 THEN 'PUBLIC'
-      ELSE quote_ident(pg_get_userbyid(grantee)) END
+GRANTS = """SELECT DISTINCT CASE privilege_type WHEN 'SELECT' THEN 'SELECT'
+        ELSE 'INSERT, UPDATE, DELETE' END,
+      CASE grantee WHEN 0 THEN 'PUBLIC'
+        ELSE quote_ident(pg_get_userbyid(grantee)) END
     FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
     WHERE oid = to_regclass(?)
       AND privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'DELETE')"""

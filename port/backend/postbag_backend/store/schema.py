@@ -12,9 +12,12 @@ from . import message_index, settings_events, status_view
 
 VERSION = 1
 RELEASED_NAME = "postbag-backend"
-# Whoever runs a worker or `status` needs these scripts' tables, and already
-# uses postbag_worker. They hold no payloads or settings.
-BOOKKEEPING = ("behind.sql", "forgotten.sql", "restores.sql", "silence.sql")
+# Whoever uses the released tables on the right now also needs those of the
+# script. They hold no payloads or settings.
+GRANTED_LIKE = {"behind.sql": ("postbag_worker", "postbag_worker_state"),
+                "forgotten.sql": ("postbag_gateway",),
+                "restores.sql": ("postbag_gateway",),
+                "silence.sql": ("postbag_gateway",)}
 log = logging.getLogger(__name__)
 
 
@@ -36,8 +39,8 @@ def create(db: Database) -> None:
         had_settings = db.has_table("postbag_setting")
         for file in _additions():
             for table in _add_missing(db, file):
-                if file in BOOKKEEPING and not is_new:
-                    db.copy_grants("postbag_worker", table)
+                for model in () if is_new else GRANTED_LIKE.get(file, ()):
+                    db.copy_grants(model, table)
         status_view.update(db)
         if not had_settings:
             settings_events.create_triggers(db)
