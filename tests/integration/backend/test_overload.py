@@ -8,6 +8,8 @@ from pathlib import Path
 from unittest import mock
 
 import backend
+import faultproxy
+import mqttwire
 import rig
 import workers
 from postbag_backend.model import Publish
@@ -18,7 +20,7 @@ from postbag_backend.web import fleet_page, metrics
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.load import Load, Turn
 from postbag_backend.worker.pace import Pace
-from samples import message, question
+from samples import health, message, question
 from test_tables import Tables
 
 IDLE = Turn(0.26, 0.26, 0, 0.26)
@@ -186,13 +188,23 @@ class Postgresql(Rules, unittest.TestCase):
         return backend.empty_postgresql().url()
 
 
+class WithReports(faultproxy.Proxy):
+    """Gives the worker retained reports in each turn, like a long survey."""
+
+    def from_client(self, link, first, body):
+        if first >> 4 == mqttwire.PUBACK:
+            link.down.put(mqttwire.packet(
+                mqttwire.PUBLISH, 1, mqttwire.text("gw/b/health") + b"\0"
+                + health("offline", "b").payload))
+
+
 class Workers(workers.Case):
-    def assert_slow_worker_pauses(self, *flags_of_workers):
+    def assert_slow_worker_pauses(self, *flags_of_workers, uri=None):
         Path("slowly.py").write_text(HANDLER)
         Path("slow").touch()
         answers = self.subscriber(self.mosquitto, topic="gw/a/+/answer")
         for flags in flags_of_workers:
-            self.worker(*flags)
+            self.worker(*flags, uri=uri)
         self.send(*map(message, range(1, 31)), question([1, 16]),
                   *map(message, range(31, 51)))
         rig.wait_for(answers.payloads, "an answer")
@@ -205,6 +217,12 @@ class Workers(workers.Case):
     def test_slowest_consumer_sets_the_pace(self):
         self.assert_slow_worker_pauses(
             [], ["--handler=slowly:handle", "--consumer=slow"])
+
+    def test_worker_notices_its_queue_while_retained_reports_arrive(self):
+        proxy = WithReports(self.mosquitto.port)
+        self.addCleanup(proxy.close)
+        self.assert_slow_worker_pauses(["--handler=slowly:handle", "--alone"],
+                                       uri=proxy.uri())
 
     def test_added_worker_does_not_report_queued_messages_as_missing(self):
         Path("slowly.py").write_text(HANDLER)

@@ -267,25 +267,18 @@ class Worker:
         if before:
             self._publish(self._step())
         self._acknowledge()
-        # Otherwise the survey's own reports would cause the next survey.
-        if link.received_retained == retained:
-            self._note_load(Turn(
-                time.monotonic() - began, link.waited_s - waited_s,
-                unacknowledged, None if arrivals else silence_s))
-            if self._load.was_saturated:
-                self._pace.note_work(self._arrived - len(arrivals) - done,
-                                     time.monotonic() - began)
+        load, seconds = self._load, time.monotonic() - began
+        load.note(Turn(seconds, link.waited_s - waited_s, unacknowledged,
+                       None if arrivals else silence_s))
+        self.heartbeat.note_load(load.is_behind, self._is_overloaded())
+        # The survey's own reports must not cause the next survey.
+        if load.was_saturated and link.received_retained == retained:
+            self._survey.note_queue()
+            self._pace.note_work(self._arrived - len(arrivals) - done, seconds)
         return not before or len(arrivals) < before
 
     def _is_overloaded(self) -> bool:
         return self._load.is_overloaded or self._pace.is_lasting
-
-    def _note_load(self, turn: Turn) -> None:
-        load = self._load
-        load.note(turn)
-        self.heartbeat.note_load(load.is_behind, self._is_overloaded())
-        if load.was_saturated:
-            self._survey.note_queue()
 
     def _gather(self) -> float | None:
         """Returns the seconds of silence that have ended the group, or None if
