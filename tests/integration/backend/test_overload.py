@@ -85,6 +85,19 @@ class Pacing(unittest.TestCase):
             self.clock.return_value = now
             self.assertEqual(self.pace.is_lasting, is_lasting)
 
+    def test_turns_of_idle_gateways_delay_nobody_once_the_worker_rests(self):
+        for n in range(800):
+            pause_ms(self.pace, n, True)
+        for now in 40, 41:  # Short rests are part of an overload.
+            self.clock.return_value = now
+            self.pace.note_wait(2)
+            self.assertGreater(pause_ms(self.pace, "a", True), 50_000)
+        self.pace.note_wait(2)
+        self.pace.note_wait(2)
+        self.clock.return_value = 45
+        self.assertFalse(self.pace.is_lasting)
+        self.assertEqual(pause_ms(self.pace, "b", True), 125)
+
     def test_small_fleet_is_paced_only_around_an_overload(self):
         self.assertEqual([pause_ms(self.pace, "a", is_behind) for is_behind
                           in (False, True, False)], [None, 125, 0])

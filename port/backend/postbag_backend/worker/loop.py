@@ -270,6 +270,8 @@ class Worker:
         load, seconds = self._load, time.monotonic() - began
         load.note(Turn(seconds, link.waited_s - waited_s, unacknowledged,
                        None if arrivals else silence_s))
+        if not load.is_behind:
+            self._pace.note_wait(link.waited_s - waited_s)
         self.heartbeat.note_load(load.is_behind, self._is_overloaded())
         # The survey's own reports must not cause the next survey.
         if load.was_saturated and link.received_retained == retained:

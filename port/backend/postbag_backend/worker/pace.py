@@ -21,6 +21,7 @@ LARGE_FLEET = 100
 RECENT_S = 600
 COUNT_S = 1
 LASTING_S = 30
+IDLE_S = 3
 
 
 class Pace:
@@ -30,6 +31,7 @@ class Pace:
         self._ends: dict[str, float] = {}  # of the pauses, by topic
         self._began = self._last_end = self._count_at = -math.inf
         self._seconds = self._messages = 0.0
+        self._idle_s = 0.0  # since the last pause was given
         self._is_large_fleet = False
 
     @property
@@ -51,6 +53,13 @@ class Pace:
         self._messages = self._messages * DECAY + messages
         self._seconds = self._seconds * DECAY + seconds
 
+    def note_wait(self, seconds: float) -> None:
+        """If the worker is idle, the paused gateways have little to send. The
+        next pauses then need not end after theirs."""
+        self._idle_s += seconds
+        if self._idle_s > IDLE_S:
+            self._last_end = min(self._last_end, time.monotonic())
+
     def mark(self, answer: Publish, is_behind: bool) -> None:
         """Adds `pause_ms` at the front, because `by` must stay last."""
         now = time.monotonic()
@@ -61,6 +70,7 @@ class Pace:
 
     def _turn(self, topic: str, now: float) -> float:
         """A gateway that asks again keeps its turn."""
+        self._idle_s = 0
         if now > self._last_end:
             self._ends.clear()
             self._began = self._last_end = now
