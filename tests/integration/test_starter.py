@@ -3,7 +3,6 @@
 its README. Then it runs the firmware against mosquitto and the back end."""
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -130,9 +129,6 @@ class Running(Copy):
 
     def test_first_run_without_a_broker_keeps_its_messages(self):
         ini = self.configure(rig.nowhere(), "5")
-        prepare = re.search(r"ExecStartPre=-(.*)", SERVICE)[1].replace(
-            "/etc/postbag/gateway.ini", str(ini))
-        self.reader.run(prepare)
         firmware = self.start("firmware", *self.program, ini)
         firmware.wait_err("next try")
         own = self.database()
@@ -141,7 +137,6 @@ class Running(Copy):
         for number in signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2:
             firmware.signal(number)
         self.assertEqual(firmware.end(), 0)
-        self.reader.run(prepare)
         self.assertEqual(own.value(count), 3)
         self.assertEqual(own.value("PRAGMA page_size"), 1024)
 

@@ -22,9 +22,10 @@ PORTS = (BROKER_PORT, "19090", "19100")
 
 
 class Reader:
-    def __init__(self, folder, postbag, changes=None, env=None, wait_s=60):
+    def __init__(self, folder, postbag, changes=None, env=None, wait_s=60,
+                 launcher=()):
         """Starts the shell.  `changes` maps texts in the guide, such as paths,
-        to their replacements."""
+        to their replacements.  `launcher` is a command that runs the shell."""
         self.wait_s = wait_s
         self.folder = folder
         self.changes = {
@@ -33,7 +34,7 @@ class Reader:
             **(changes or {})}
         path = os.path.dirname(postbag) + ":" + os.environ["PATH"]
         self.shell = subprocess.Popen(
-            ["sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            [*launcher, "sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, cwd=folder,
             env={**os.environ, "PATH": path, **(env or {})},
             start_new_session=True)
@@ -96,13 +97,16 @@ class Reader:
             elif "-HUP $broker" in command:
                 self.until("cat broker.log", "Reloading")
 
+    def save(self, name, text):
+        path = os.path.join(self.folder, name)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text)
+
     def follow(self, text):
         for block in pages.FENCE.finditer(text):
             name = re.search(r"as\s`(\S+)`:\s+(<!--.*-->\s+)?\Z",
                              text[:block.start()])
             if name:
-                path = os.path.join(self.folder, self.changed(name[1]))
-                with open(path, "w", encoding="utf-8") as file:
-                    file.write(self.changed(block[2]))
+                self.save(self.changed(name[1]), self.changed(block[2]))
             elif block[1] == "sh":
                 self.commands(block[2])

@@ -43,7 +43,8 @@ if(POSTBAG_WITH_TLS)
   add_test(NAME docs_follow_fleet COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_fleet_guide.py)
   set_tests_properties(docs_follow_fleet PROPERTIES
-    TIMEOUT 600 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
+    TIMEOUT 1800 SKIP_RETURN_CODE 77 COST 1000
+    ENVIRONMENT "${environment};CMAKE=${CMAKE_COMMAND}")
   postbag_label(prove docs_follow_containers docs_follow_fleet)
 endif()
 

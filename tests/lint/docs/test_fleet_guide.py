@@ -1,242 +1,364 @@
 # SPDX-License-Identifier: MIT
-"""Follows the pages "Run a fleet" and "Let your service and staff in" with
-PostgreSQL, mosquitto, nginx and a relay.
+"""Follows "Run a fleet" and the pages that it uses, on machines with a real
+systemd. The gateway gw1 runs the Python guide's program, and gw2 the starter.
 
-Their paths lead into the test's folder. `useradd`, `runuser` and `systemctl`
-are mocks, so that the test needs no root and changes nothing on the machine.
+The commands run as the pages have them. Only the gateways' timers are shorter.
 """
-import base64
-import contextlib
-import http.client
 import os
-import ssl
+import re
+import shutil
 import sys
+import time
 import unittest
+import uuid
 from pathlib import Path
 
 import harness
+import machines
 import pages
-import servers
+import rig
+from machines import host
 from reader import Reader
-
-sys.path.append(os.path.join(pages.ROOT, "tests/integration/backend"))
-import backend  # noqa: E402, F401
-import services  # noqa: E402
 
 PAGE = pages.read("docs/guides/fleet.md")
 ACCESS = pages.read("docs/guides/access.md")
-PRODUCTION = pages.read("docs/guides/production.md")
-FOLDERS = ("/etc/postbag-backend", "/etc/postbag", "/etc/mosquitto",
-           "/etc/nginx/conf.d", "/etc/nginx",
-           "/etc/systemd/system", "/var/lib/postbag", "/usr/local/bin", "/opt")
-MOCK_RUNUSER = '#!/bin/sh\nexport PGUSER=$2; shift 3; exec "$@"\n'
-MOCKS = """useradd() { :; }
-systemctl() { case $* in
-    stop*) [ -z "$worker" ] || { kill $worker; wait $worker; } && worker=;;
-    *postgresql | *nginx) ;;
-    kill*) kill -$3 $broker;;
-    *mosquitto) kill $broker; wait $broker
-        /usr/sbin/mosquitto -c broker.conf 2>broker.log & broker=$!;;
-    *) env PGUSER=postbag-backend $(cat /etc/postbag-backend/main.env) \
-        /opt/postbag-backend/bin/postbag-backend run 2>>worker.log & worker=$!
-esac; }"""
-CONFIG = "/etc/postbag/gateway.ini"
+STARTER = "boards/starter/README.md"
+SERVER = pages.section(PAGE, "## The server")
+IMAGE, SERVICES = pages.section(
+    PAGE, "## One image for a fleet").split("### The services")
+PACKAGES = pages.quoted(re.search("install the packages.*", SERVER)[0])
+
+
+def steps(heading):
+    return pages.blocks(pages.section(PAGE, heading), "sh")
+
+
+ISSUE, PROVISION, ASK = steps("## Add a gateway")
+BACK_UP, NEW_SERVER, RESTORE, RECOVER = steps("## Back up and restore")
+RETIRE, REPLACE = steps("## Replace or retire a board")
+INSTALL = steps("## The server")[0].splitlines()[0]
+INSTALL_STARTER, ENABLE_STARTER = pages.only_block(
+    STARTER, "## Install the service", "sh").splitlines()
+
+ADDRESSES = {"server": "192.0.2.1", "gw1": "192.0.2.10", "gw2": "192.0.2.11"}
+HOSTS = "192.0.2.1 broker.example.com db.example.com fleet.example.com"
+TIMERS = ("receipt_s = 2s\nack_delay_ms = 100\nstart_jitter_ms = 1\n"
+          "reconnect_cap_ms = 3s")
 DB = "/var/lib/postbag/gateway.db"
+YEAR_S = 365 * 86400
 
 
-class Nginx(servers.Server):
-    """An nginx with the guide's file."""
+def configure(gateway, text):
+    """Puts options in place of those with the same keys."""
+    path = gateway.root / "etc/postbag/gateway.ini"
+    ini = path.read_text()
+    for line, key in re.findall(r"(?m)^((\w+) = .*)", text):
+        ini = re.sub(rf"(?m)^{key} = .*\n", "", ini).replace(
+            "\n[postbag]\n", f"\n[postbag]\n{line}\n")
+    path.write_text(ini)
 
-    def __init__(self, folder, port):
-        self.port = port
-        temporary = "".join(f"{kind}_temp_path {folder}/nginx;" for kind in (
-            "client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        super().__init__(folder, ["nginx", "-e", "stderr", "-c"], f"""
-            daemon off; master_process off; pid {folder}/nginx.pid; events {{}}
-            http {{ access_log off; {temporary}
-                include {folder}/etc/nginx/conf.d/*.conf; }}""")
+
+def query(gateway, sql, db=DB):
+    return gateway.shell.output(
+        f'sqlite3 -readonly -cmd ".timeout 30000" {db} "{sql}"')
 
 
 class Fleet(harness.CliTest):
-    def setUp(self):
-        super().setUp()
-        for folder in FOLDERS:
-            os.makedirs(self.folder + folder, exist_ok=True)
-        os.chmod(self.write("usr/local/bin/runuser", MOCK_RUNUSER), 0o700)
-        port, self.page_port = harness.free_port(), harness.free_port()
-        as_root = "\nuser root" if os.geteuid() == 0 else ""
-        self.reader = Reader(self.folder, harness.POSTBAG, {
-            **{folder: self.folder + folder for folder in FOLDERS},
-            "listener 8883":
-                f"persistence true{as_root}\nlistener {port} 127.0.0.1",
-            "8883": str(port), "8080": str(harness.free_port()),
-            "broker.example.com": "localhost",
-            "-g postbag-backend": f"-g {os.getgid()}",
-            "-g www-data": f"-g {os.getgid()}",
-            "db.example.com": "127.0.0.1", "192.0.2.10": "127.0.0.1",
-            "addresses = '*'": "addresses = '127.0.0.1'",
-            "listen 443": f"listen 127.0.0.1:{self.page_port}",
-            "-m venv": "-m venv --without-pip --system-site-packages",
-            "pip install": "pip install --no-index --no-deps"})
-        self.addCleanup(self.reader.close)
-        self.addCleanup(lambda: print(self.reader.type("tail *.log")[1]))
-        self.reader.run(f"PATH=/usr/local/bin:$PATH; {MOCKS}")
-        self.reader.follow(PRODUCTION.partition("## Start the back end")[0])
-        self.rest = PAGE
-        self.new_cluster()
+    def machine(self, role):
+        machine = machines.Machine(self.path(f"{role}-{len(self.machines)}"),
+                                   ADDRESSES[role], HOSTS)
+        self.machines.append(machine)
+        self.addCleanup(machine.remove)
+        return machine
 
-    def new_cluster(self):
-        """Starts a PostgreSQL with TLS that admits nobody over the network."""
-        server = self.server = services.Postgresql(
-            self.enterContext(contextlib.ExitStack()), "--fsync=off")
-        server.sql("CREATE ROLE postgres LOGIN SUPERUSER;"
-                   " ALTER SYSTEM SET listen_addresses = ''")
-        server.stop()
-        folder, port = server.log.parent, harness.free_port()
-        (folder / "data/pg_hba.conf").write_text("local all all trust\n")
-        copy = f"install -m 600 -o {folder.stat().st_uid}"
-        self.reader.run(f"{copy} localhost.pem {folder}/data/server.crt &&"
-                        f" {copy} localhost.key {folder}/data/server.key")
-        self.reader.type(f"export PGHOST={folder} PGPORT={port}")
-        server.command = [word for word in server.command
-                          if word not in ("-h", "")] + ["-l", f"-p{port}"]
-        server.start()
+    def install_postbag(self, root):
+        build = os.environ["BUILD_DIR"]
+        host(os.environ["CMAKE"], "--install", build,
+             "--prefix", root / "usr/local")
+        host("install", "-Dm644", f"{build}/postbag-relay@.service",
+             "-t", root / "usr/local/lib/systemd/system")
 
-    def let_the_service_in(self):
-        login, _, rest = ACCESS.partition("The following SQL")
-        self.reader.follow(login)
-        self.server.stop()
-        self.server.start()
-        self.reader.follow(rest)
+    def image(self, name):
+        gateway = self.machine(name)
+        host("systemctl", "--quiet", "--root", gateway.root, "mask",
+             "postgresql", "mosquitto", "nginx")
+        self.install_postbag(gateway.root)
+        gateway.take(self.server, "etc/postbag-ca/ca.pem")
+        gateway.boot()
+        gateway.shell.follow(IMAGE)
+        configure(gateway, TIMERS)
+        return gateway
+
+    def python_image(self):
+        gateway = self.image("gw1")
+        program, = pages.blocks(pages.read("docs/guides/python.md"), "py")
+        gateway.shell.run("install -Dt /opt/app"
+                          " /path/to/postbag/port/python/postbag.py")
+        gateway.shell.save("/opt/app/app.py",
+                           program.replace('"relay.ini"', ""))
+        gateway.shell.follow(SERVICES)
+        # As containers.md says, this gives it the relay's boot id.
+        gateway.shell.run(r"printf '[Service]\nProtectProc=invisible\n'"
+                          " >>/etc/systemd/system/app.service")
+        return gateway
+
+    def starter_image(self):
+        gateway = self.image("gw2")
+        pc = Reader(self.folder, harness.POSTBAG, env={
+            "CMAKE_PREFIX_PATH": f"{gateway.root}/usr/local",
+            "DESTDIR": str(gateway.root)})
+        try:
+            pc.commands(pages.only_block(
+                STARTER, "## Copy, build and test", "sh") + INSTALL_STARTER)
+        finally:
+            pc.close()
+        gateway.shell.run(ENABLE_STARTER)
+        return gateway
+
+    def provision(self, gateway, name, page_bytes):
+        for end in "pem", "key":
+            shutil.move(self.server.root / f"root/{name}.{end}",
+                        gateway.root / "root")
+        gateway.shell.commands(PROVISION.replace("gw1", name))
+        gateway.reboot()
+        self.assert_started_at_once(gateway)
+        self.server.shell.commands(ASK.replace("gw1", name))
+        self.assertEqual(query(gateway, "PRAGMA page_size"), str(page_bytes))
+        gateway.shell.run(f"runuser -u nobody -- test ! -r {DB}"
+                          " -a ! -r /etc/postbag/device.key")
+        gateway.shell.until("postbag check", "OK")
+
+    def assert_started_at_once(self, machine):
+        self.assertEqual(re.findall(
+            r"(?:postbag\S+|firmware|app|mosquitto)\.service: Failed with.*",
+            machine.shell.output("journalctl -b -o cat _PID=1")), [])
+
+    def assert_refused(self, command, words):
+        code, said = self.server.shell.type(command)
+        self.assertNotEqual(code, 0, said)
+        self.assertIn(words, said)
+
+    def stored(self):
+        return [uuid.UUID(text) for text in self.server.shell.output(
+            "env -C / runuser -u postgres -- psql fleet -Atc"
+            " 'SELECT id FROM postbag_message'").split()]
+
+    def assert_all_arrive_once(self):
+        """Also waits for the receipts, after which only `recover` resends."""
+        for gateway in self.python, self.starter:
+            self.put |= set(map(uuid.UUID, query(
+                gateway, "SELECT hex(id) FROM outbox"
+                " WHERE topic GLOB '*/data/*' OR topic GLOB '*/evt/*'"
+            ).split()))
+            gateway.shell.until(
+                "postbag status -o json | grep -oE"
+                " '\"(pending|unconfirmed)\": ?[0-9]+' | tr -dc 0-9 | tr -s 0",
+                "0")
+        stored = self.stored()
+        self.assertEqual(self.put - set(stored), set())
+        self.assertEqual(len(stored), len(set(stored)))
+
+    def dose(self, litres, flags="--timeout 120"):
+        self.server.shell.run("postbag-backend send gw1 dose"
+                              f""" -m '{{"litres":{litres}}}' {flags}""")
+
+    def assert_doses(self, litres):
+        self.assertEqual(query(
+            self.python, "SELECT group_concat(litres) FROM dose"), litres)
+
+    def install_the_server(self):
+        self.server = self.machine("server")
+        self.server.boot()
+        shell = self.server.shell
+        self.assert_refused(INSTALL + ":8883", "usage")
+        shell.save("/etc/mosquitto/conf.d/own.conf", "listener 8883\n")
+        self.assert_refused(INSTALL, "copy your CA")
+        shell.run("rm /etc/mosquitto/conf.d/own.conf")
+        shell.follow(SERVER)
+        shell.run("openssl x509 -in /etc/postbag-ca/ca.pem"
+                  f" -checkend {40 * YEAR_S}")
+        shell.run("openssl verify -crl_check -CRLfile /etc/mosquitto/crl.pem"
+                  f" -attime {int(time.time()) + 20 * YEAR_S} -CAfile"
+                  " /etc/postbag-ca/ca.pem /etc/postbag-ca/issued/*/*")
+        self.assertEqual(shell.output(
+            "find /etc/postbag* /etc/mosquitto -name '*.key' -perm /o=r"), "")
+        shell.until("systemctl show -p LimitNOFILE mosquitto", "100000")
+
+    def add_the_gateways(self):
+        self.server.shell.commands(ISSUE + ISSUE.replace("gw1", "gw2"))
+        self.assert_refused(ISSUE, "already in this folder")
+        self.assert_refused("postbag-ca issue a/b", "a name has")
+        self.starter = self.starter_image()
+        self.provision(self.starter, "gw2", 1024)
+        self.python = self.python_image()
+        self.provision(self.python, "gw1", 1024)
+
+    def let_the_service_and_staff_in(self):
+        server, service = self.server.shell, self.python.shell
+        login, program, staff = re.split(
+            "The following SQL|## Your staff", ACCESS)
+        server.follow(login)
+        self.python.take(self.server, "root/shop.password")
+        service.follow(program)
         again = "/usr/bin/python3 service.py gw1 order-17"
-        self.reader.until(f"PGPASSWORD=x {again}", "authentication failed")
-        self.reader.until(f"PGPASSWORD=$(cat shop.password) {again}",
-                          """answered b'{"litres":5}' (True""")
-        self.assertEqual(Path(self.path("doses")).read_text(), '{"litres":5}')
-        self.reader.until("postbag-backend settings", "gw1 interval_s 60")
-        self.reader.run(
-            "rm doses; psql -U shop fleet -c 'TABLE postbag_setting_state;"
-            " DELETE FROM postbag_command WHERE sends = 0;"
-            " DELETE FROM postbag_message RETURNING *'")
+        service.until(f"PGPASSWORD=x {again}", "authentication failed")
+        service.until(f"PGPASSWORD=$(cat shop.password) {again}",
+                      """answered b'{"dosed":5}' (True""")
+        self.assert_doses("5")
+        server.until("postbag-backend settings", "gw1 interval_s 60")
+        # The Python guide's program has no settings.
+        server.run("postbag-backend unset gw1 interval_s")
+        self.assert_grants()
 
-    def assert_page_needs_its_password(self):
-        self.reader.run("for end in pem key; do"
-                        " cp localhost.$end /etc/nginx/fleet.$end; done")
-        self.addCleanup(Nginx(self.folder, self.page_port).clean_up)
-        tls = ssl.create_default_context(cafile=self.path("ca.pem"))
-        right = Path(self.path("staff.password")).read_bytes().strip()
+        server.run("postbag-ca issue fleet.example.com && for end in pem key;"
+                   " do mv fleet.*.$end /etc/nginx/fleet.$end; done")
+        server.follow(staff)
+        right = server.output("cat staff.password")
         for path in "/", "/gateway?name=gw1", "/metrics":
-            for password, status in (b"wrong", 401), (right, 200):
-                login = b"Basic " + base64.b64encode(b"staff:" + password)
-                with contextlib.closing(http.client.HTTPSConnection(
-                        "localhost", self.page_port, context=tls)) as client:
-                    client.request("GET", path, headers={
-                        "Host": "fleet.example.com", "Authorization": login})
-                    self.assertEqual(client.getresponse().status, status)
+            for password, status in ("wrong", "401"), (right, "200"):
+                service.until(
+                    "curl -so /dev/null -w '%{http_code}' --cacert ca.pem -u"
+                    f" staff:{password} https://fleet.example.com{path}",
+                    status)
 
-    def assert_truncated_dump_leaves_the_database(self, readings):
-        self.reader.run("mv fleet.dump whole; head -c -900 whole >fleet.dump")
+    def assert_grants(self):
+        self.server.shell.run(
+            "runuser -u postgres -- psql fleet -c 'BEGIN; SET ROLE shop;"
+            " TABLE postbag_setting_state;"
+            " DELETE FROM postbag_command WHERE sends = 0;"
+            " DELETE FROM postbag_message RETURNING *; ROLLBACK'")
+
+    def upgrade_the_server(self):
+        shell = self.server.shell
+        shell.run("echo '# mine' | tee -a /etc/postbag-backend/main.env"
+                  " /etc/mosquitto/conf.d/postbag.conf")
+        files = "tar -cP /etc/postbag* /etc/mosquitto | sha256sum"
+        worker = "systemctl show -p MainPID postbag-backend@main"
+        old_files, old_worker = shell.output(files), shell.output(worker)
+        shell.run(INSTALL)
+        self.assertEqual(shell.output(files), old_files)
+        self.assertNotEqual(shell.output(worker), old_worker)
+        self.assert_all_arrive_once()
+
+    def back_up_and_reboot(self):
+        self.server.shell.commands(BACK_UP)
+        self.python.crash()
+        self.dose(6, flags="")
+        self.server.reboot()
+        self.starter.reboot()
+        self.python.boot()
+        self.dose(7)
+        self.server.shell.run("postbag-backend send gw2 status --timeout 120")
+        for machine in self.server, self.starter, self.python:
+            self.assert_started_at_once(machine)
+        self.assert_all_arrive_once()
+
+    def restore_a_truncated_dump(self):
+        shell = self.server.shell
+        shell.run("mv fleet.dump whole; head -c -900 whole >fleet.dump")
         with self.assertRaisesRegex(AssertionError, "end of file"):
-            self.reader.commands(
-                pages.blocks(PAGE.partition("To restore")[2], "sh")[0])
-        self.wait_for_readings(readings)
-        self.reader.run("mv whole fleet.dump")
+            shell.commands(RESTORE)
+        self.assertLessEqual(self.put, set(self.stored()))
+        shell.run("mv whole fleet.dump")
 
-    def lose_the_server(self):
-        """Leaves the backups, and what a new installation has."""
-        self.server.stop()
-        self.new_cluster()
-        self.reader.run("rm -r roles.sql ca.key revoked.txt /etc/mosquitto/*"
-                        " /etc/postbag-backend /usr/local/bin/postbag-backend"
-                        " && tar -xf authority.tar && ls revoked.txt")
-        install = pages.blocks(PAGE.partition("## The server")[2], "sh")[0]
-        self.reader.commands(install.partition("/usr/bin/python3")[0])
+    def restore_on_a_new_server(self):
+        old = self.server
+        old.crash()
+        self.server = self.machine("server")
+        self.server.take(old, "root/fleet.dump", "root/server.tar")
+        old.remove()
+        self.server.boot()
+        self.server.shell.commands(NEW_SERVER + RESTORE)
+        self.assertGreaterEqual(len(self.put - set(self.stored())), 3)
+        self.server.shell.commands(RECOVER)
+        self.assertLessEqual(self.put, set(self.stored()))
+        self.assert_all_arrive_once()
+        self.assert_doses("5,6,7")
+        self.assert_grants()
 
-    def follow_up_to(self, words):
-        end = self.rest.index(words)
-        self.reader.follow(self.rest[:end])
-        self.rest = self.rest[end:]
+    def assert_locked_out(self, gateway, name):
+        self.server.take(gateway, "etc/postbag/device.pem",
+                         "etc/postbag/device.key")
+        self.server.shell.run(": >/var/log/mosquitto/mosquitto.log")
+        self.assert_refused(
+            "mosquitto_pub -h broker.example.com -p 8883 -q 1 -n --cafile"
+            " /etc/postbag-ca/ca.pem --cert device.pem --key device.key"
+            f" -t gw/{name}/x", "Error")
+        self.server.shell.until("cat /var/log/mosquitto/mosquitto.log",
+                                "certificate verify failed")
 
-    def provision(self, name):
-        self.reader.run(f"cp ca.pem /etc/postbag; for end in pem key; do"
-                        f" cp {name}.$end /etc/postbag/device.$end; done")
-
-    def boot(self):
-        self.reader.run(f"postbag relay -c {CONFIG} 2>relay.log & relay=$!")
-        self.reader.until("cat relay.log", "subscribed")
-
-    def shorten_delays_and_add_a_handler(self):
-        path = Path(self.folder + CONFIG)
-        short = {"receipt_s": 1, "ack_delay_ms": 50, "start_jitter_ms": 1,
-                 "run_dir": self.run_dir}
-        text = "".join(line for line in path.read_text().splitlines(True)
-                       if line.partition(" ")[0] not in short)
-        path.write_text(text.replace("[postbag]\n", "[postbag]\n" + "".join(
-            f"{name} = {value}\n" for name, value in short.items())).replace(
-            "[consumer commands]\n",
-            f"[consumer commands]\nexec = tee -a {self.path('doses')}\n"))
-
-    def wait_for_readings(self, text):
-        self.reader.until(
-            "psql -U shop fleet -Atc \"SELECT 'all ' || string_agg(encode("
-            "payload, 'escape'), '' ORDER BY payload) FROM postbag_message\"",
-            f"all {text}")
-
-    def put(self, reading, stored):
-        self.reader.run(f"postbag put {DB} gw/gw1/data -m {reading}")
-        self.wait_for_readings(stored)
-        self.reader.until(
-            f"postbag status -c {CONFIG} -o json | grep -oE"
-            " '\"(pending|unconfirmed)\": ?[0-9]+' | tr -dc 0-9 | tr -s 0",
-            "0")
-
-    def test_restore_loses_nothing_and_a_replacement_runs_no_old_command(self):
-        run, until = self.reader.run, self.reader.until
-        self.follow_up_to("At each boot")
-        self.provision("gw1")
-        self.shorten_delays_and_add_a_handler()
-        self.follow_up_to("## The server")
-        until(f"sqlite3 {DB} 'PRAGMA page_size'", "1024")
-        until(f"stat -c %a {DB}", "600")
-        self.boot()
-        self.follow_up_to("## Back up")
-        self.let_the_service_in()
-        self.assert_page_needs_its_password()
-        self.put("a", "a")
-        run("mv acl /etc/mosquitto; ln -s /etc/mosquitto/acl")
-        self.follow_up_to("A new server")
-        self.put("b", "ab")
-        self.assert_truncated_dump_leaves_the_database("ab")
-        self.lose_the_server()
-        self.follow_up_to("**Run `recover`")
-        self.wait_for_readings("a")
-        self.follow_up_to("## Revoke")
-        self.wait_for_readings("ab")
-
+    def replace_a_board(self):
+        shell = self.server.shell
+        self.assert_refused("postbag-replace gw9", "has no certificate")
+        self.assert_refused("postbag-replace backend", "not a board")
         # The first command waits at the broker, and the second behind it.
-        run("kill -STOP $relay; postbag-backend send gw1 dose -m sent")
-        run("psql -U shop fleet -c \"INSERT INTO postbag_command(gateway,"
-            " name, payload) VALUES ('gw1', 'dose', 'unsent')\"")
-        until("grep cmd/dose broker.log", "Sending PUBLISH to gw1")
-        run("kill -9 $relay; wait $relay; rm /var/lib/postbag/*")
-        run("echo crlfile /etc/mosquitto/crl.pem >>broker.conf")
-        self.follow_up_to("## Replace")
-        until("mosquitto_pub -h localhost -p 8883 --cafile ca.pem --cert"
-              " gw1.pem --key gw1.key -t x -n; cat broker.log",
-              "certificate verify failed")
-        run("$new -subj /CN=gw1 -CA ca.pem -CAkey ca.key -keyout new.key"
-            " -addext basicConstraints=CA:FALSE -out new.pem")
-        self.follow_up_to("## What still")
+        self.python.shell.run("systemctl kill -s STOP postbag-relay@gateway")
+        self.dose(8, flags="")
+        self.dose(9, flags="")
+        shell.until("systemctl kill -s USR1 mosquitto; grep -ao 'litres.:8'"
+                    " /var/lib/mosquitto/mosquitto.db", "litres")
+        self.python.crash()
+        self.assertRegex(shell.output(REPLACE), r"(?s)may have run.*dose")
+        self.assert_refused(REPLACE, "already in this folder")
         # A crash of the broker must not bring the old session back.
-        run("kill -9 $broker; systemctl restart mosquitto")
-        self.provision("new")
-        run(f"postbag init -c {CONFIG}")
-        self.boot()
-        run("postbag-backend send gw1 dose -m new --timeout 60")
-        self.assertEqual(Path(self.path("doses")).read_text(), "new")
-        until("postbag-backend status", "gw1 OK")
+        shell.run("systemctl kill -s KILL mosquitto;"
+                  " systemctl restart mosquitto")
+        self.assert_locked_out(self.python, "gw1")
+        self.python.remove()
+
+        self.python = self.python_image()
+        configure(self.python, pages.read("boards/raspberrypi/board.conf"))
+        configure(self.python, TIMERS)
+        drop_in = "boards/raspberrypi/service.conf"
+        host("install", "-Dm644", Path(pages.ROOT, drop_in), self.python.root
+             / re.search(r"A drop-in: /(\S+)", pages.read(drop_in))[1])
+        self.provision(self.python, "gw1", 4096)
+        self.dose(10)
+        self.assert_doses("10")
+
+    def retire_a_board(self):
+        self.server.shell.commands(RETIRE)
+        self.assert_locked_out(self.starter, "gw2")
+        # The back end has forgotten this name, and its certificate is revoked.
+        self.server.shell.run("postbag-replace gw2 && test -s gw2.key")
+
+    def start_the_starter_in_each_folder(self):
+        shell = self.starter.shell
+        shell.run("systemctl reload firmware && systemctl stop firmware &&"
+                  " rm -r /var/lib/postbag &&"
+                  " install -d -m 700 -o firmware /data/postbag")
+        for folder in "/var/lib/postbag", "/var/lib/firmware", "/data/postbag":
+            configure(self.starter, f"db = {folder}/gateway.db")
+            shell.run("systemctl restart firmware")
+            self.assertEqual(shell.output(
+                f"stat -c %a {folder} {folder}/gateway.db"), "700\n600")
+
+    def test_path_from_the_starter_to_a_fleet(self):
+        self.machines, self.put = [], set()
+        try:
+            for step in (self.install_the_server, self.add_the_gateways,
+                         self.let_the_service_and_staff_in,
+                         self.upgrade_the_server, self.back_up_and_reboot,
+                         self.restore_a_truncated_dump,
+                         self.restore_on_a_new_server, self.replace_a_board,
+                         self.retire_a_board,
+                         self.start_the_starter_in_each_folder):
+                print(time.strftime("%T"), step.__name__, flush=True)
+                step()
+        except AssertionError:
+            for machine in self.machines:
+                if machine.shell:
+                    print(machine.shell.type(
+                        "journalctl -n 25 -u 'postbag*' -u firmware -u app"
+                        " -u mosquitto")[1])
+            raise
 
 
 if __name__ == "__main__":
-    harness.need("sqlite3", "openssl", "mosquitto_pub", "psql", "nginx")
+    rig.need("debootstrap", "systemd-nspawn", "ip", "pgrep")
+    if os.geteuid() != 0:
+        print("skipped: only root can boot the machines")
+        sys.exit(77)
+    machines.isolate([*PACKAGES, "libpaho-mqtt1.3", "procps", "sqlite3",
+                      "nginx", "curl"])
     unittest.main(verbosity=2)

@@ -44,8 +44,7 @@ class Short(Guide):
 
     def test_wrapper_of_the_fleet_guide_passes_the_login_on(self):
         """Its `runuser` is a mock that prints the variables."""
-        wrapper, = (block for block in pages.blocks(
-            pages.read("docs/guides/fleet.md"), "text") if "runuser" in block)
+        wrapper = pages.read("port/dist/server/postbag-backend")
         values = {"POSTBAG_BACKEND_DB": "postgresql://a:$b@c/d?e=1&f=2",
                   "PGPASSFILE": "/etc/my files/pgpass"}
         os.chmod(self.write(
