@@ -34,6 +34,14 @@ class Production(harness.CliTest):
         self.assertLessEqual(len(commands(with_certificates)), 12)
         self.assertEqual(list(pages.blocks(PAGE, "ini")), [])
 
+    def test_server_script_installs_the_same_broker(self):
+        conf, acl = pages.blocks(PAGE, "text")
+        self.assertIn(acl, pages.read("port/dist/server/acl"))
+        shipped = pages.read("port/dist/server/mosquitto.conf").splitlines()
+        for line in conf.splitlines():
+            if not re.match(r"\w+file ", line):
+                self.assertIn(line, shipped)
+
     def follow(self):
         prefix = self.path("prefix")
         subprocess.run([os.environ["CMAKE"], "--install",
