@@ -59,7 +59,8 @@ class NameCase(RelayCase):
     def set_up_image(self, *flags):
         """Runs the `postbag setup` command that the fleet guide gives for
         a fleet's image, with the test's paths. Returns its result."""
-        command, = (block for block in pages.blocks(GUIDE, "sh")
+        command, = (block[block.index("postbag setup"):]
+                    for block in pages.blocks(GUIDE, "sh")
                     if "${certificate}" in block)
         words = shlex.split(command.replace("\\\n", "").replace(
             "broker.example.com:8883", f"localhost:{self.tls_port}").replace(

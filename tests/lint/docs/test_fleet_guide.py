@@ -188,6 +188,7 @@ class Fleet(harness.CliTest):
         self.server.shell.commands(ISSUE + ISSUE.replace("gw1", "gw2"))
         self.assert_refused(ISSUE, "already in this folder")
         self.assert_refused("postbag-ca issue a/b", "a name has")
+        self.assert_refused("postbag-ca issue " + "a" * 65, "at most 64")
         self.starter = self.starter_image()
         self.provision(self.starter, "gw2", 1024)
         self.python = self.python_image()
