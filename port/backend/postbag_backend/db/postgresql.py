@@ -220,7 +220,7 @@ class Postgresql(Database):
         """The driver decodes one value much faster than many."""
         (rows,), = self.run(f"SELECT CAST(json_agg(json_build_array({columns})"
                             f") AS text) FROM {source}", *values)
-        return json.loads(rows) if rows else []
+        return list(json.loads(rows or "[]"))
 
     def storable(self, text: str) -> str:
         """Escapes NUL, and what the server's encoding lacks."""
