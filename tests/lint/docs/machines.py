@@ -5,7 +5,7 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
+import uuid
 from pathlib import Path
 
 import pages
@@ -47,11 +47,16 @@ def new_cgroups():
     Machines in the same group would stop each other's services."""
     ours = dict(line.split(":", 2)[1:] for line
                 in Path("/proc/self/cgroup").read_text().splitlines())
-    return [tempfile.mkdtemp(prefix="postbag-", dir=mount + ours[name])
-            for name, mount in (("", "/sys/fs/cgroup"),
-                                ("", "/sys/fs/cgroup/unified"),
-                                ("name=systemd", "/sys/fs/cgroup/systemd"))
-            if Path(mount, "cgroup.procs").exists()]
+    # systemd-nspawn expects the same name in all hierarchies.
+    name = f"postbag-{uuid.uuid4().hex}"
+    groups = [Path(mount + ours[kind], name)
+              for kind, mount in (("", "/sys/fs/cgroup"),
+                                  ("", "/sys/fs/cgroup/unified"),
+                                  ("name=systemd", "/sys/fs/cgroup/systemd"))
+              if Path(mount, "cgroup.procs").exists()]
+    for group in groups:
+        group.mkdir()
+    return groups
 
 
 class Shell(Reader):
