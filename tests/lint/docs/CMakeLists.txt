@@ -36,6 +36,10 @@ if(POSTBAG_INSTALL AND POSTBAG_WITH_TLS)
 endif()
 
 if(POSTBAG_WITH_TLS)
+  add_test(NAME docs_authority COMMAND ${Python3_EXECUTABLE} -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_authority.py)
+  set_tests_properties(docs_authority PROPERTIES
+    TIMEOUT 120 ENVIRONMENT PYTHONPATH=${support})
   add_test(NAME docs_follow_containers COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_container_guide.py)
   set_tests_properties(docs_follow_containers PROPERTIES
