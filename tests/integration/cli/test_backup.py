@@ -127,6 +127,16 @@ class Backup(harness.RelayCase):
         self.assertNotEqual(self.block(BACKUP.replace("gateway", "typo")), 0)
         self.assertEqual(self.in_copy("SELECT count(*) FROM outbox"), (2,))
 
+    def test_backup_with_another_page_size_must_replace_the_file(self):
+        self.put_many(2)
+        self.assertEqual(self.block(
+            BACKUP + "sqlite3 backup.db 'PRAGMA page_size=4096; VACUUM'"), 0)
+        self.put_many(1)
+        self.assertNotEqual(self.block(RESTORE), 0)
+        self.assertEqual(self.status()["pending"], 3)
+        self.assertEqual(self.block(REPLACE), 0)
+        self.assertEqual(self.status()["pending"], 2)
+
     def test_running_relay_resends_the_messages_of_a_restored_backup(self):
         self.put_many(3)
         self.assertEqual(self.block(BACKUP), 0)
