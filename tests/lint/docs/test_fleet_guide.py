@@ -236,7 +236,9 @@ class Fleet(harness.CliTest):
         files = "tar -cP /etc/postbag* /etc/mosquitto | sha256sum"
         worker = "systemctl show -p MainPID postbag-backend@main"
         old_files, old_worker = shell.output(files), shell.output(worker)
-        shell.run(INSTALL)
+        self.assertNotIn("not valid for", shell.output(INSTALL))
+        self.assertIn("not valid for other.example.com",
+                      shell.output(INSTALL.replace("broker.", "other.")))
         self.assertEqual(shell.output(files), old_files)
         self.assertNotEqual(shell.output(worker), old_worker)
         self.assert_all_arrive_once()
