@@ -450,6 +450,13 @@ class Rules(test_remote.Verbs):
         self.assertEqual(self.step(), [])
         self.call("recover")
 
+    def test_status_warns_until_each_board_has_resent(self):
+        self.lose(self.board("a"))
+        self.ask("recover")
+        self.assertIn("recovery waits for 1 of", self.call("status"))
+        self.recover()
+        self.assertNotIn("recovery waits", self.call("status"))
+
     def test_repeat_after_a_restart_makes_no_gateway_resend(self):
         busy, quiet = self.board("busy"), self.board("quiet")
         self.lose(busy)

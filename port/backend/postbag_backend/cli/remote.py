@@ -68,7 +68,8 @@ def explain_silence(db: Database, rows: Selection) -> None:
         log.warning("a gateway answers only with Postbag 0.7.0 or later and"
                     " the section [consumer postbag], which `postbag setup"
                     " --remote` writes; a full inbox or paused sending also"
-                    " keeps it silent")
+                    " keeps it silent, and it can need minutes to notice a"
+                    " broken connection")
     elif fewest == 0:
         log.warning("no worker has sent it yet; that needs one of release"
                     " 0.7.0 or later, see `status --workers`")

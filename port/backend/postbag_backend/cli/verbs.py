@@ -28,7 +28,7 @@ from ..push import lease, queue, state
 from ..push.client import Client
 from ..push.pusher import Pusher
 from ..settings import verbs as settings
-from ..store import consumers, dead, message_index, overview, schema
+from ..store import consumers, dead, message_index, overview, recovery, schema
 from ..store.retention import Retention
 from ..watchdog import Watchdog
 from ..web import metrics
@@ -264,7 +264,8 @@ def _status(db: Database, args: Namespace) -> int:
         print(state.summary(push),
               file=sys.stderr if args.output == "json" else sys.stdout)
     sys.stdout.flush()
-    for problem in consumers.problems(db) + state.problems(db, push):
+    for problem in (consumers.problems(db) + recovery.problems(db)
+                    + state.problems(db, push)):
         log.warning("WARNING: %s", problem)
     return 0
 

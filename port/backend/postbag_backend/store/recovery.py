@@ -168,6 +168,18 @@ def note_new_outbox(db: Database, name: str, outbox: str) -> None:
            f" FROM {STANDING} ON CONFLICT DO NOTHING", name)
 
 
+def problems(db: Database) -> list[str]:
+    """A gateway shows no loss before it has been heard, so this warns."""
+    with db.transaction(write=False):
+        if not db.has_table("postbag_resend"):
+            return []
+        (count,), = db.run(
+            f"SELECT count(*) FROM postbag_resend WHERE {IS_OPEN}")
+    return [f"a recovery waits for {count} of the gateways, which may lack"
+            " messages even if they are listed as OK; `recover` names them"
+            ] if count else []
+
+
 def replaced(db: Database) -> list[str]:
     """The gateways whose old board cannot resend. Nothing shows whether it
     has delivered anything after the backup."""

@@ -5,7 +5,7 @@ import re
 from ..db.database import Database
 from ..push import state
 from ..report import span
-from ..store import consumers, overview
+from ..store import consumers, overview, recovery
 from ..store.overview import Record
 from .layout import (badge, document, error_text, foreign, notice, section,
                      severity)
@@ -59,7 +59,8 @@ def render(db: Database, query: Query) -> Response:
                         search=search)
     workers = consumers.workers(db)[:ROWS]
     push = state.read(db)
-    problems = consumers.problems(db)[:MAX_ALARMS] + state.problems(db, push)
+    problems = (consumers.problems(db)[:MAX_ALARMS] + recovery.problems(db)
+                + state.problems(db, push))
     return document(
         "Fleet", now_ms, tag("h1", "Fleet"),
         *(tag("p", error_text(text[0].upper() + text[1:]), class_="alarm")
