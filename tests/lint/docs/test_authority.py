@@ -71,6 +71,12 @@ class MadeByHand(unittest.TestCase):
         self.assertIn("already revoked", self.authority("revoke", "gw1"))
         self.assertIn("Revoked gw2.", self.authority("revoke", "gw2"))
 
+    def test_revoke_names_the_date_of_the_certificate(self):
+        """A restored CA does not know the board's newer certificate."""
+        date = self.shell("openssl x509 -in postbag-ca/gw2.pem -noout"
+                          " -startdate").strip().partition("=")[2]
+        self.assertIn(date, self.authority("revoke", "gw2"))
+
 
 if __name__ == "__main__":
     unittest.main()
