@@ -135,6 +135,13 @@ class Rules(Tables):
             return spy.call_count
         self.assertEqual(statements(20), statements(2))
 
+    def test_new_gateways_need_no_statement_for_each_question(self):
+        def statements(names):
+            with mock.patch.object(self.db, "run", wraps=self.db.run) as spy:
+                self.receive(*(question([1, 1], gateway=n) for n in names))
+            return spy.call_count
+        self.assertEqual(statements("ab"), statements("cdefghij"))
+
     def test_duplicates_are_recognised_by_gateway_source_and_id(self):
         for _ in range(2):
             self.receive(message(1), message(2, id="id1"), bare(event(1)),

@@ -6,8 +6,10 @@ unsent messages, and those for other destinations. So a gap counts only during
 a *watch*, which covers the numbers up to the first question after a break,
 and only if it is longer than that gateway's usual gaps.
 """
+import functools
 import re
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field, fields
 
 from ..db.database import Database, json_array
@@ -42,6 +44,7 @@ class Gateway:
     name: str
     report: totals.Totals
     now_ms: int
+    read_breaks: Callable[[], list[tuple[int, int]]]  # once for a group
     marks: dict[str, Mark] = field(default_factory=dict)  # by outbox
     with_loss: set[str] = field(default_factory=set)
     # The streams and floors that workers of 0.7.0 have seen meanwhile.
@@ -72,11 +75,12 @@ SET {", ".join(f"{name} = excluded.{name}" for name in COLUMNS)}"""
 def load(db: Database, names: set[str]) -> dict[int, Gateway]:
     """The gateways by their numbers. Call this with their rows locked."""
     found: dict[int, Gateway] = {}
+    read_breaks = functools.cache(lambda: breaks.recent(db))
     for (number, name, health, now_ms, stream, floor, outbox, has_loss,
          *mark) in db.select(LOADED, SOURCE,
                              json_array(map(db.storable, names))):
         gateway = found.setdefault(
-            number, Gateway(name, totals.read(health), now_ms))
+            number, Gateway(name, totals.read(health), now_ms, read_breaks))
         if stream:
             gateway.old_floors[stream] = floor
         if outbox:
@@ -185,7 +189,7 @@ def _runs(db: Database, gateway: Gateway) -> list[Range]:
 
 def _first_mark(db: Database, gateway: Gateway, outbox: str) -> Mark:
     """A new mark gets a watch only if a break can have hidden its messages."""
-    recent = breaks.recent(db)
+    recent = gateway.read_breaks()
     since_ms = breaks.backup_ms(recent) or gateway.now_ms
     # Release 0.7.0 has recorded whether it has gaps, but not their length.
     old_gaps = db.run("SELECT lost FROM postbag_gap WHERE gateway = ?",
