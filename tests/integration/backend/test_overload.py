@@ -211,6 +211,37 @@ class WithReports(faultproxy.Proxy):
                 + health("offline", "b").payload))
 
 
+class BeyondWindow(faultproxy.Proxy):
+    """A mock of RabbitMQ, whose window of ten omits retained messages."""
+
+    def __init__(self, port):
+        self.queue, self.room = [], 10
+        super().__init__(port)
+
+    def pass_on(self, link):
+        while self.queue and self.room:
+            link.down.put(self.queue.pop(0))
+            self.room -= 1
+
+    def from_broker(self, link, first, body):
+        if first >> 4 == mqttwire.SUBACK:
+            link.down.put(b"".join(mqttwire.packet(
+                mqttwire.PUBLISH, 3, mqttwire.text("gw/b/health")
+                + bytes([255, n]) + health("offline", "b").payload)
+                for n in range(96)))
+        elif first == mqttwire.PUBLISH << 4 | 2:
+            self.queue.append(mqttwire.packet(mqttwire.PUBLISH, 2, body))
+            self.pass_on(link)
+            return True
+
+    def from_client(self, link, first, body):
+        if first >> 4 == mqttwire.PUBACK:
+            is_own = body[0] == 255
+            self.room += not is_own
+            self.pass_on(link)
+            return is_own
+
+
 class Workers(workers.Case):
     def assert_slow_worker_pauses(self, *flags_of_workers, uri=None):
         Path("slowly.py").write_text(HANDLER)
@@ -236,6 +267,19 @@ class Workers(workers.Case):
         self.addCleanup(proxy.close)
         self.assert_slow_worker_pauses(["--handler=slowly:handle", "--alone"],
                                        uri=proxy.uri())
+
+    def test_retained_reports_do_not_hide_a_small_window(self):
+        proxy = BeyondWindow(self.mosquitto.port)
+        self.addCleanup(proxy.close)
+        Path("slowly.py").write_text(HANDLER.replace("0.2", "0.01"))
+        Path("slow").touch()
+        answers = self.subscriber(self.mosquitto, topic="gw/a/+/answer")
+        self.worker("--handler=slowly:handle", "--alone",
+                    "--mqtt-version=3.1.1", uri=proxy.uri())
+        self.send(*map(message, range(1, 301)), question([1, 16]),
+                  *map(message, range(301, 401)))
+        rig.wait_for(answers.payloads, "an answer")
+        self.assertGreater(json.loads(answers.payloads()[0])["pause_ms"], 0)
 
     def test_added_worker_does_not_report_queued_messages_as_missing(self):
         Path("slowly.py").write_text(HANDLER)

@@ -111,7 +111,8 @@ class Connection:
         self._unsubscribing: set[int | None] = set()  # packet ids
         self._subscription = subscription
         self._receive = receive
-        self._unacknowledged: deque[tuple[int, int]] = deque()
+        # The packet id, the QoS, and whether the message was retained.
+        self._unacknowledged: deque[tuple[int, int, bool]] = deque()
         self._unsent: deque[Publish] = deque()
         self._in_flight: dict[int, tuple[str, Acknowledged | None]] = {}
         self._end = ""  # what the broker's DISCONNECT has said
@@ -239,13 +240,16 @@ class Connection:
         """Acknowledges the oldest messages."""
         with self._lock:
             for _ in range(count if CAN_DELAY_ACKS else 0):
-                self._client.ack(*self._unacknowledged.popleft())
+                mid, qos, _ = self._unacknowledged.popleft()
+                self._client.ack(mid, qos)
         self._flush()
 
     @property
     def unacknowledged(self) -> int:
-        """How many received messages await their PUBACK."""
-        return sum(qos > 0 for _, qos in self._unacknowledged)
+        """How many received messages await their PUBACK. Retained ones do
+        not count, because RabbitMQ sends them beyond its window."""
+        return sum(qos > 0 and not is_retained
+                   for _, qos, is_retained in self._unacknowledged)
 
     def unsubscribe(self, *filters: str) -> None:
         """Sets `is_unsubscribing` until the broker has answered."""
@@ -465,7 +469,8 @@ class Connection:
         publish = _convert(message, has_invalid=texts.end())
         if CAN_DELAY_ACKS:
             self._receive(publish)
-            self._unacknowledged.append((message.mid, message.qos))
+            self._unacknowledged.append(
+                (message.mid, message.qos, publish.retained))
         else:  # this commits, so let `keep_alive` run
             self._lock.release()
             try:
