@@ -19,7 +19,7 @@ from postbag_backend.store import consumers
 from postbag_backend.web import fleet_page, metrics
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.load import Load, Turn
-from postbag_backend.worker.pace import Pace
+from postbag_backend.worker.pace import IS_LARGE_FLEET, Pace
 from samples import health, message, question
 from test_tables import Tables
 
@@ -164,7 +164,7 @@ class Rules(Tables):
             self.sql("INSERT INTO postbag_gateway(name) VALUES "
                      + ",".join(f"('{name}')" for name in names))
             pace = Pace()
-            pace.count_fleet(self.db)
+            pace.note_fleet(*self.db.peek(f"SELECT {IS_LARGE_FLEET}"))
             self.assertEqual(pause_ms(pace, "a", False), expected)
 
     def test_dead_colleague_delays_nothing(self):

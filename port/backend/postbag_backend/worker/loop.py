@@ -24,7 +24,7 @@ from .backlog import Backlog
 from .heartbeat import Heartbeat
 from .intake import Intake
 from .load import Load, Turn
-from .pace import Pace
+from .pace import IS_LARGE_FLEET, Pace
 from .refusals import Refusals
 from .survey import Survey
 from .writer import Writer
@@ -152,7 +152,8 @@ class Worker:
                 self.heartbeat.beat(self.db)
                 if self.writer.handler and state.is_bypassed(self.db):
                     log.warning(state.NOTHING_STORED)
-                self._pace.count_fleet(self.db)
+                self._pace.note_fleet(
+                    *self.db.peek(f"SELECT {IS_LARGE_FLEET}"))
                 message_index.start(self.db)
                 return
             except Unavailable as error:
@@ -406,7 +407,8 @@ class Worker:
                 self._note_setup(self.writer.topics.filter)
                 self.subscription.old_filter = None
             (has_commands, has_requests, has_retries, has_old_ids,
-             has_settings, has_recovery) = self.db.peek(HAS_WORK)
+             has_settings, has_recovery, is_large_fleet) = self.db.peek(
+                f"{HAS_WORK}, {IS_LARGE_FLEET}")
             self._ready_until = time.monotonic() + READY_S
             if not (self.writer.observe or self._link.has_unsent_commands):
                 if has_recovery:
@@ -415,7 +417,7 @@ class Worker:
                     self._send(commands.QUEUE)
                 if has_requests:
                     self._send(requests.QUEUE)
-            self._pace.count_fleet(self.db)
+            self._pace.note_fleet(is_large_fleet)
             self._publish(self.writer.late_answers())
             if not (self._load.is_behind or self._load.was_saturated):
                 self._survey.step(self.db, self._link)

@@ -6,7 +6,6 @@ Each worker paces the gateways that it answers, and stores nothing.
 import math
 import time
 
-from ..db.database import Database
 from ..model import Publish
 
 # The pauses end this many messages of work apart. A gateway then sends four,
@@ -19,9 +18,10 @@ DECAY = 0.8  # of the measured work, in each turn
 # small fleet gets none unless the worker was recently behind.
 LARGE_FLEET = 100
 RECENT_S = 600
-COUNT_S = 1
 LASTING_S = 30
 IDLE_S = 3
+IS_LARGE_FLEET = f"""(SELECT count(*) = {LARGE_FLEET}
+  FROM (SELECT 1 FROM postbag_gateway LIMIT {LARGE_FLEET}) AS g)"""
 
 
 class Pace:
@@ -29,7 +29,7 @@ class Pace:
 
     def __init__(self) -> None:
         self._ends: dict[str, float] = {}  # of the pauses, by topic
-        self._began = self._last_end = self._count_at = -math.inf
+        self._began = self._last_end = -math.inf
         self._seconds = self._messages = 0.0
         self._idle_s = 0.0  # since the last pause was given
         self._is_large_fleet = False
@@ -40,13 +40,9 @@ class Pace:
         then has no long queue, but the fleet does."""
         return self._began + LASTING_S < time.monotonic() < self._last_end
 
-    def count_fleet(self, db: Database) -> None:
-        """Does nothing unless a count is due."""
-        if not self._is_large_fleet and time.monotonic() >= self._count_at:
-            count, = db.peek("SELECT count(*) FROM (SELECT 1 FROM"
-                             f" postbag_gateway LIMIT {LARGE_FLEET}) AS g")
-            self._is_large_fleet = count == LARGE_FLEET
-            self._count_at = time.monotonic() + COUNT_S
+    def note_fleet(self, is_large: bool) -> None:
+        """Takes the result of IS_LARGE_FLEET."""
+        self._is_large_fleet = is_large
 
     def note_work(self, messages: int, seconds: float) -> None:
         """Measures the worker's speed from a turn in which it was busy."""
