@@ -4,6 +4,7 @@ import collections
 import contextlib
 import copy
 import random
+import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,7 +13,9 @@ import rig
 import samples
 from mqttwire import PUBLISH, text, varint
 from paho.mqtt.properties import Properties
-from postbag_backend.mqtt import paho_api, properties, texts
+from postbag_backend.model import Publish
+from postbag_backend.mqtt import broker, paho_api, properties, texts
+from postbag_backend.mqtt.endpoint import Endpoint
 
 CASES = 50_000 if rig.FULL else 3000
 NAMES = [name.replace(" ", "") for name in Properties(PUBLISH).names]
@@ -102,6 +105,22 @@ class Reading(unittest.TestCase):
         self.assertIsInstance(Properties(packetType=PUBLISH), Properties)
         paho_api.new_client("own", True, True, False).will_set(
             "topic", properties=own)
+
+    def test_sending_an_answer_leaves_pahos_class_in_place(self):
+        """paho-mqtt 1.6 calls on_publish before its publish returns."""
+        mosquitto = rig.DefaultBroker(
+            self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(mosquitto.clean_up)
+        received = []
+        link = broker.Connection(
+            broker.Subscription("gw/#", "a", "", True, False), received.append)
+        link.open(Endpoint(mosquitto.uri()))
+        self.addCleanup(link.close)
+        rig.wait_for(lambda: link.poll(0.1) and link.subscribed, "a SUBACK")
+        link.send_answer(Publish("gw/a", b"plain"))
+        self.assertIsInstance(Properties(PUBLISH), Properties)
+        link.send_answer(Publish("gw/a", b"probe"), lambda *_: None)
+        rig.wait_for(lambda: link.poll(0.1) and received[1:], "both answers")
 
 
 if __name__ == "__main__":

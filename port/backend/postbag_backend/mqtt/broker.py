@@ -452,7 +452,8 @@ class Connection:
                     reason: Reason | None = None,
                     given: Properties | None = None) -> None:
         """Only paho-mqtt 2 passes the reason, and only MQTT 5 has one."""
-        texts.begin()  # the same read may go on with a PUBLISH
+        if texts.is_watched():  # paho-mqtt 1.6 also calls this in a publish.
+            texts.begin()  # the same read may go on with a PUBLISH
         refusal = None
         if reason is not None and paho_api.code(reason) >= FIRST_FAILURE:
             refusal = f"{reason}{_words(given)}"
