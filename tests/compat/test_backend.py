@@ -36,6 +36,7 @@ import sqlite3
 import subprocess
 import sys
 import threading
+import time
 import unittest.mock
 from pathlib import Path
 
@@ -141,6 +142,13 @@ class Tests:
         with contextlib.closing(self.connect()) as db:
             return db.execute(sql).fetchall()
 
+    def renew(self, table, column):
+        """Sets the times in a column to the present, since the frozen rows
+        age."""
+        with contextlib.closing(self.connect()) as db, db:
+            db.execute(f"UPDATE {table} SET {column} = {time.time():.0f}000"
+                       f" WHERE {column} IS NOT NULL")
+
     def call(self, line):
         return subprocess.run(
             [*PROGRAM, *line.split()], env={**os.environ, **self.env},
@@ -202,6 +210,7 @@ class Tests:
             "changed tables need a new version and a migration")
 
     def test_released_json_keys_and_metrics_are_still_printed(self):
+        self.renew("postbag_gateway", "unprotected_ms")  # It lasts a day.
         lists = test_cli.groups("backend/json-keys.txt", self.version)
         for line, keys in lists.items():
             self.assert_kept(keys,
