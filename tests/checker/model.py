@@ -799,6 +799,11 @@ def limit_drops(view):
             if loss.reason in ("limit", "dead_overflow", "detached")]
 
 
+# A relay reports no overdue receipt for 5 s after its first request. One of
+# them is the audit's --warn-age.
+FIRST_ANSWER_S = 4
+
+
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
     """Yields each message that `postbag check` should have warned about, if
@@ -806,7 +811,8 @@ def overdue(view, verdict, before):
     send or their receipt, earlier than the time `before`.
 
     The wait for a receipt counts only from when the relay can ask for it,
-    which needs the message's PUBACK, a connection, and no pause."""
+    which needs the message's PUBACK, a connection, and no pause. A pause by
+    the back end restarts the wait of pending bulk."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")
@@ -817,6 +823,10 @@ def overdue(view, verdict, before):
                  if send.acked and not send.replay]
         since = (max(*acked, view.trail.connected_at, view.trail.resumed_at)
                  + options.RECEIPT_S if acked else m.put_by)
+        if m.seq not in view.state.pending:
+            since = max(since, view.trail.first_asked_at + FIRST_ANSWER_S)
+        elif m.lane == 0:
+            since = max(since, view.trail.paced_until)
         if (since < before and (m.lane or not bulk_waits)
                 and (m.seq in view.state.pending
                      or is_lost and view.state.is_unfinished(m))):

@@ -4,6 +4,7 @@ wire, and loses or refuses some."""
 import contextlib
 import json
 import random
+import re
 import time
 import typing
 import zlib
@@ -150,6 +151,8 @@ class Proxy(faultproxy.Proxy):
         self.rng = random.Random(seed)
         self.paces = random.Random(seed).random() < 0.5
         self.has_paced = False
+        self.paced_until = 0
+        self.first_asks = {}  # the first receipt request's time, by `starts`
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's options, or None during a reload
         self.starts = 0  # how often the relay has started or reloaded
@@ -227,6 +230,8 @@ class Proxy(faultproxy.Proxy):
             return whole
         topic, mid, properties, payload = Reader(body).publish(
             first, link.version)
+        if topic.endswith("/ask"):
+            self.first_asks.setdefault(self.starts, time.time())
         is_ignored = topic.endswith("/ask") or topic == self.ignored_topic
         sends = [] if is_ignored else decode(
             topic, dict(value for code, value in properties
@@ -297,6 +302,9 @@ class Proxy(faultproxy.Proxy):
                 whole = packet(PUBLISH, first & 15, body.removesuffix(payload)
                                + self._with_pause(payload))
                 self.has_paced |= b'"pause_ms"' in whole
+                if pause := re.search(rb'"pause_ms": ?([1-9]\d*)', whole):
+                    self.paced_until = max(
+                        self.paced_until, time.time() + int(pause[1]) / 1000)
             if topic.startswith("command/"):
                 self.commands.append(payload)
         if first >> 4 == CONNACK and not body[0] & SESSION_PRESENT:
