@@ -799,8 +799,8 @@ def limit_drops(view):
             if loss.reason in ("limit", "dead_overflow", "detached")]
 
 
-# A relay reports no overdue receipt for 5 s after its first request. One of
-# them is the audit's --warn-age.
+# A relay reports no overdue receipt for 5 s after its first request. The
+# audit already allows 1 s of that, for its --warn-age.
 FIRST_ANSWER_S = 4
 
 
