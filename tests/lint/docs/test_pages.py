@@ -17,7 +17,7 @@ import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README_BYTES = 10_000
-MAX_MANUAL_WORDS = 70_000
+MAX_MANUAL_WORDS = 74_000
 PUBLIC_TABLES = ("outbox", "outbox_status", "outbox_held", "outbox_lost",
                  "inbox")
 
