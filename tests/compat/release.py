@@ -7,20 +7,20 @@ To freeze a release, that is, to save its files for these tests:
 1. Create a folder for the release. Use the release's own build to produce
    these files in it:
    - include.tar.gz, with its headers.
-   - abi.xml, written by abi.describe.
    - firmware.c, which uses the release's new functions.
    - Lists (*.txt), databases and wire samples. Save only what the release
      added, because the tests combine the files of all releases. Each database
      and sample needs a name that no other release uses.
-   - The folder `client`, with its clients and a program for each.
+   - The folder `client`, with its clients in libraries.tar.gz, and a program
+     for each.
    - The folder `backend`, as test_backend.py describes.
    - The files that `postbag setup` writes, as test_setup.py describes.
    - starter.tar.gz, with boards/starter.
 2. Add the release to the tests:
    - Name it in CMakeLists.txt, test_firmware.py and test_headers.py.
-   - Add its commit to released.py.
+   - Add its commit to support/git_history.py.
    - Add cases to test_state.py, test_backend.py and test_upgrade.py.
-   - In test_rollback.py, add classes for the release before it.
+   - In test_rollback.py, add the cases that it introduced to EARLIER.
 3. Raise the version number in the top CMakeLists.txt, postbag.h and port/.
    Otherwise later builds would report the released version.
 """
@@ -37,7 +37,7 @@ import rig
 HERE = Path(__file__).resolve().parent
 INCLUDE = HERE.parent.parent / "include"
 BUILD = Path(os.environ["POSTBAG_COMPAT_BUILD"])
-RELEASES = sorted((path.parent.name for path in HERE.glob("*/abi.xml")),
+RELEASES = sorted((path.parent.name for path in HERE.glob("*/include.tar.gz")),
                   key=lambda name: [int(part) for part in name.split(".")])
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Functions, structs and enums are laid out as in each release."""
+import functools
 import shutil
-import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -33,11 +33,23 @@ BREAKING = [{
 }]
 
 
+@functools.cache
 def baseline(version):
-    return (release.HERE / version / "abi.xml").read_text(encoding="utf-8")
+    return abi.describe(release.include(version))
 
 
-@unittest.skipIf(sys.maxsize < 2**32, "the baseline is that of 64-bit CPUs")
+def edited(headers, edits):
+    """The ABI of the folder `headers` after these edits."""
+    with tempfile.TemporaryDirectory() as work:
+        include = shutil.copytree(headers, Path(work, "include"))
+        for name, old, new in edits:
+            path = include / "postbag" / name
+            text = path.read_text(encoding="utf-8")
+            assert old in text, old
+            path.write_text(text.replace(old, new), encoding="utf-8")
+        return abi.describe(include)
+
+
 class Abi(unittest.TestCase):
     def test_current_headers_keep_the_released_abi(self):
         current = abi.describe(release.INCLUDE)
@@ -48,17 +60,18 @@ class Abi(unittest.TestCase):
                           "function instead, or a field at the end of a "
                           f"struct that has struct_size.\n{found}")
 
+    def test_changed_field_in_current_headers_fails_for_each_release(self):
+        current = edited(release.INCLUDE,
+                         [("postbag.h", "void *log_ctx;", "int log_ctx;")])
+        for version in release.RELEASES:
+            with self.subTest(version):
+                self.assertIn("log_ctx",
+                              abi.breaks(baseline(version), current))
+
     def breaks(self, edits):
         """What the comparison says of the released headers, so edited."""
-        with tempfile.TemporaryDirectory() as work:
-            include = shutil.copytree(release.include(EDITED),
-                                      Path(work, "include"))
-            for name, old, new in edits:
-                path = include / "postbag" / name
-                text = path.read_text(encoding="utf-8")
-                self.assertIn(old, text)
-                path.write_text(text.replace(old, new), encoding="utf-8")
-            return abi.breaks(baseline(EDITED), abi.describe(include))
+        return abi.breaks(baseline(EDITED),
+                          edited(release.include(EDITED), edits))
 
     def test_abi_that_grows_passes(self):
         self.assertEqual(self.breaks(COMPATIBLE), "")

@@ -39,11 +39,8 @@ class Clients(release.Case):
         self.copy("replies.db")
         broker = self.broker(name=f"broker{self.databases}")
         self.drain(broker)
-        # Run a copy of the program. The original is in the released client's
-        # folder, so it would always import the released client instead of
-        # `client`.
         subprocess.run(
-            [interpreter, shutil.copy(program, self.folder), self.db_path],
+            [interpreter, program, self.db_path],
             env={**os.environ, "PYTHONPATH": str(client),
                  "NODE_PATH": f"{client}:{node_tools.MODULES}"},
             check=True, timeout=rig.WAIT_S)
@@ -58,8 +55,10 @@ class Clients(release.Case):
     def check(self, interpreter, name, current):
         for program in release.files(f"client/{name}"):
             expected = json.loads(program.with_name("sent.json").read_bytes())
-            for client in (program.parent, current):
-                with self.subTest(client=client):
+            old = os.path.join(self.folder, program.parents[1].name)
+            shutil.unpack_archive(program.with_name("libraries.tar.gz"), old)
+            for client in (old, current):
+                with self.subTest(program=program, client=client):
                     self.assertCountEqual(
                         self.sent(interpreter, program, client), expected)
 
