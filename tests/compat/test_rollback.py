@@ -188,6 +188,11 @@ class NameAndReason(Case):
             self.stored_replies * [("rejected", "too much")])
 
 
+class NameAndReason060(NameAndReason):
+    version = "0.6.0"
+    stored_replies = 1
+
+
 class NameAndReason050(NameAndReason):
     version = "0.5.0"
     old_reason = None
@@ -887,235 +892,45 @@ class BackEnd(Case):
         self.assertCountEqual(self.received(), self.expected)
 
 
-class DroppedTables060(DroppedTables):
-    version = "0.6.0"
-
-
-class DiscardedTopic060(DiscardedTopic):
-    version = "0.6.0"
-
-
-class NameAndReason060(NameAndReason):
-    version = "0.6.0"
-    stored_replies = 1
-
-
-class Resend060(Resend):
-    version = "0.6.0"
-
-
-class SmallDisk060(SmallDisk):
-    version = "0.6.0"
-
-
-class SmallPages060(SmallPages):
-    version = "0.6.0"
-
-
-class DropOldest060(DropOldest):
-    version = "0.6.0"
-
-
-class KeptReplies060(KeptReplies):
-    version = "0.6.0"
-
-
-class Forwarding060(Forwarding):
-    version = "0.6.0"
-
-
-class RetainedValues060(RetainedValues):
-    version = "0.6.0"
-
-
-class Losses060(Losses):
-    version = "0.6.0"
-
-
-class Receipts060(Receipts):
-    version = "0.6.0"
-
-
-class SourceAndPadding060(SourceAndPadding):
-    version = "0.6.0"
-
-
-class Parked060(Parked):
-    version = "0.6.0"
-
-
-class WrongAcl060(WrongAcl):
-    version = "0.6.0"
-
-
-class ManyDeadLetters060(ManyDeadLetters):
-    version = "0.6.0"
-
-
-class TablesOnDemand060(TablesOnDemand):
-    version = "0.6.0"
-
-
-class BackEnd060(BackEnd):
-    version = "0.6.0"
-
-
-class DroppedTables050(DroppedTables):
-    version = "0.5.0"
-
-
-class DiscardedTopic050(DiscardedTopic):
-    version = "0.5.0"
-
-
-class SmallDisk050(SmallDisk):
-    version = "0.5.0"
-
-
-class SmallPages050(SmallPages):
-    version = "0.5.0"
-
-
-class DropOldest050(DropOldest):
-    version = "0.5.0"
-
-
-class KeptReplies050(KeptReplies):
-    version = "0.5.0"
-
-
-class Forwarding050(Forwarding):
-    version = "0.5.0"
-
-
-class RetainedValues050(RetainedValues):
-    version = "0.5.0"
-
-
-class Losses050(Losses):
-    version = "0.5.0"
-
-
-class Receipts050(Receipts):
-    version = "0.5.0"
-
-
-class SourceAndPadding050(SourceAndPadding):
-    version = "0.5.0"
-
-
-class Parked050(Parked):
-    version = "0.5.0"
-
-
-class WrongAcl050(WrongAcl):
-    version = "0.5.0"
-
-
-class TablesOnDemand050(TablesOnDemand):
-    version = "0.5.0"
-
-
-class BackEnd050(BackEnd):
-    version = "0.5.0"
-
-
-class DroppedTables040(DroppedTables):
-    version = "0.4.0"
-
-
-class SmallDisk040(SmallDisk):
-    version = "0.4.0"
-
-
-class SmallPages040(SmallPages):
-    version = "0.4.0"
-
-
-class DropOldest040(DropOldest):
-    version = "0.4.0"
-
-
-class KeptReplies040(KeptReplies):
-    version = "0.4.0"
-
-
-class Forwarding040(Forwarding):
-    version = "0.4.0"
-
-
-class RetainedValues040(RetainedValues):
-    version = "0.4.0"
-
-
-class Losses040(Losses):
-    version = "0.4.0"
-
-
-class Receipts040(Receipts):
-    version = "0.4.0"
-
-
-class SourceAndPadding040(SourceAndPadding):
-    version = "0.4.0"
-
-
-class Parked040(Parked):
-    version = "0.4.0"
-
-
-class TablesOnDemand040(TablesOnDemand):
-    version = "0.4.0"
-
-
-class BackEnd040(BackEnd):
-    version = "0.4.0"
-
-
-class DroppedTables030(DroppedTables):
-    version = "0.3.0"
-
-
-class DropOldest030(DropOldest):
-    version = "0.3.0"
-
-
-class KeptReplies030(KeptReplies):
-    version = "0.3.0"
-
-
-class Forwarding030(Forwarding):
-    version = "0.3.0"
-
-
-class RetainedValues030(RetainedValues):
-    version = "0.3.0"
-
-
-class Losses030(Losses):
-    version = "0.3.0"
-
-
-class Receipts030(Receipts):
-    version = "0.3.0"
-
-
-class Receipts020(Receipts):
-    version = "0.2.0"
-
-
-load_tests = released.only_in_proof(
-    DroppedTables060, DiscardedTopic060, SmallDisk060, SmallPages060,
-    DropOldest060, KeptReplies060, Forwarding060, RetainedValues060, Losses060,
-    Receipts060, SourceAndPadding060, Parked060, WrongAcl060,
-    ManyDeadLetters060,
-    DroppedTables050, DiscardedTopic050, SmallDisk050, DropOldest050,
-    KeptReplies050, Forwarding050, RetainedValues050, Losses050, Receipts050,
-    SourceAndPadding050, WrongAcl050,
-    DroppedTables040, SmallDisk040, DropOldest040, KeptReplies040,
-    Forwarding040, RetainedValues040, Losses040, Receipts040,
-    SourceAndPadding040, DroppedTables030, Losses030, Receipts030, Receipts020,
-    Forwarding020)
+# Each class above rolls back to the last release, unless it names another.
+# This table repeats a class for the earlier releases. A row has the oldest of
+# these, and then those that also run without POSTBAG_PROVE=1.
+EARLIER = {
+    BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0"]),
+    DiscardedTopic: ("0.5.0", []),
+    DropOldest: ("0.3.0", ["0.3.0"]),
+    DroppedTables: ("0.3.0", []),
+    Forwarding: ("0.3.0", ["0.3.0"]),
+    KeptReplies: ("0.3.0", ["0.3.0"]),
+    Losses: ("0.3.0", []),
+    ManyDeadLetters: ("0.6.0", []),
+    Parked: ("0.4.0", ["0.4.0", "0.5.0"]),
+    Receipts: ("0.2.0", []),
+    Resend: ("0.6.0", ["0.6.0"]),
+    RetainedValues: ("0.3.0", ["0.3.0"]),
+    SmallDisk: ("0.4.0", []),
+    SmallPages: ("0.4.0", ["0.4.0", "0.5.0"]),
+    SourceAndPadding: ("0.4.0", []),
+    TablesOnDemand: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0"]),
+    WrongAcl: ("0.5.0", []),
+}
+
+
+def define_earlier():
+    """Defines the classes of EARLIER, with names such as Receipts020. Returns
+    those that need POSTBAG_PROVE=1."""
+    only_in_proof = []
+    for case, (oldest, always) in EARLIER.items():
+        for version in release.RELEASES[release.RELEASES.index(oldest):-1]:
+            name = case.__name__ + version.replace(".", "")
+            assert name not in globals(), name
+            globals()[name] = type(name, (case,), {"version": version})
+            if version not in always:
+                only_in_proof.append(globals()[name])
+    return only_in_proof
+
+
+load_tests = released.only_in_proof(Forwarding020, *define_earlier())
 
 if __name__ == "__main__":
     rig.need("mosquitto")
