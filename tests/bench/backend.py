@@ -37,13 +37,12 @@ sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = "boards/host/examples/backend"
 sys.path += [str(ROOT / "tests/support"), str(ROOT / EXAMPLES)]
+import git_history  # noqa: E402
 import rig  # noqa: E402
 import servers  # noqa: E402
 import services  # noqa: E402
 from mqttwire import packet, text, varint  # noqa: E402
 
-RELEASE, RELEASE_050, RELEASE_060 = "507d227c", "ef543d8e", "e9b54177"
-RELEASE_070 = "b54da85c"
 SOURCES = 50_000
 DATABASES = "SQLite", "PostgreSQL"
 BARE = """
@@ -105,13 +104,6 @@ def cpu_s(pid):
                               capture_output=True).stdout.split()
     return (sum(map(int, fields.split()[11:15])) / os.sysconf("SC_CLK_TCK")
             + sum(map(cpu_s, children)))
-
-
-def extract(release, folder):
-    """Puts a release's package into the folder, from the git history."""
-    archive = subprocess.check_output(
-        ["git", "archive", f"{release}:port/backend"], cwd=ROOT)
-    subprocess.run(["tar", "-xC", folder], check=True, input=archive)
 
 
 class Traffic:
@@ -222,13 +214,11 @@ class Bare(Subscriber):
 
 class Example(Subscriber):
     def prepare(self):
-        for name in ("consumer_postgresql.py", "consumer_postgresql.sql"):
-            (self.folder / name).write_bytes(subprocess.check_output(
-                ["git", "show", f"{RELEASE}:{EXAMPLES}/{name}"], cwd=ROOT))
         # Take these two modules from the checkout instead of the old release,
         # because their current versions also work with paho-mqtt 2.
         for name in ("postbag_events.py", "postbag_wire.py"):
             (self.folder / name).symlink_to(ROOT / EXAMPLES / name)
+        git_history.extract("0.3.0", self.folder, EXAMPLES)
         self.db.execute((self.folder / "consumer_postgresql.sql").read_text())
         return ("consumer_postgresql.py", "127.0.0.1", str(self.broker.port),
                 "old", "$share/backend/gw/#", self.server.url())
@@ -305,15 +295,15 @@ class Handled(Package):
 
 class Released:
     """Makes a worker run the package of an earlier release."""
-    release = RELEASE_070
+    release = "0.7.0"
 
     def prepare(self):
-        extract(self.release, self.folder)
+        git_history.extract(self.release, self.folder, "port/backend")
         return super().prepare()
 
 
 class Handled050(Released, Handled):
-    release = RELEASE_050
+    release = "0.5.0"
 
 
 class Handled070(Released, Handled):
@@ -404,7 +394,7 @@ def serve(stack, handler, **attributes):
 def start_pusher(stack, url, place, *words, release=None):
     folder = services.temporary_folder(stack)
     if release:
-        extract(release, folder)
+        git_history.extract(release, folder, "port/backend")
     process = rig.Process(
         folder, "pusher", [sys.executable, "-B", "-m", "postbag_backend",
                            "push", url, "--db", place, *words],
@@ -569,7 +559,7 @@ def measure_old_pusher(rounds, size):
         with contextlib.ExitStack() as stack:
             queues = Queue(stack, name), Queue(stack, name)
             pushers = [Pusher(stack, queue.place, batch, release) for
-                       queue, release in zip(queues, (None, RELEASE_060))]
+                       queue, release in zip(queues, (None, "0.6.0"))]
             for _ in range(rounds):
                 costs.append([])
                 for queue, pusher in zip(queues, pushers):

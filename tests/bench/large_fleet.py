@@ -19,7 +19,7 @@ import sys
 import time
 
 import backend
-from backend import ROOT, rig, services
+from backend import ROOT, git_history, rig, services
 
 PACKAGE = ROOT / "port/backend"
 sys.path += [str(PACKAGE), str(ROOT / "tests/integration/backend")]
@@ -168,7 +168,7 @@ def ask_the_fleet(site, away):
 def measure(stack, name, rounds, away):
     """Yields each figure's name, its value, and its upper limit or None."""
     released, traffic = services.temporary_folder(stack), backend.Traffic()
-    backend.extract(backend.RELEASE_060, released)
+    git_history.extract("0.6.0", released, "port/backend")
     traffic.names = [f"gw-{100002 + n}" for n in traffic.random.sample(
         range(GATEWAYS - 1), backend.SOURCES)]
     new, old = sites = two_sites(stack, name, released, traffic.make(1)[0][1])

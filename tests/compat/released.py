@@ -8,45 +8,40 @@ folder, so that all tests share them. Building release 0.1.0 needs libinih-dev.
 To skip building the last release's `postbag` command, set
 POSTBAG_RELEASE_COMMAND to the path of an existing one.
 """
+import contextlib
 import fcntl
 import functools
 import os
 import subprocess
 import sys
+import unittest
 
+import git_history
 import release
 import rig
 import test_receipts
-
-COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
-           "0.4.0": "8f005116", "0.5.0": "ef543d8e", "0.6.0": "e9b54177",
-           "0.7.0": "b54da85c"}
-LAST = list(COMMITS)[-1]
+from git_history import COMMITS, LAST
 
 
-def run_alone(version, *command, **options):
-    """Runs a command under a lock on the release's folder, which parallel
-    tests share."""
+@contextlib.contextmanager
+def locked(version):
+    """Locks the release's folder, which parallel tests share."""
     with open(release.BUILD / version / "lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        subprocess.run(command, check=True, **options)
+        yield
 
 
 @functools.lru_cache(maxsize=None)
 def source(version):
     """Extracts a release's sources from the git history, and returns their
     folder. If the commit is missing, all tests of the file are skipped."""
-    rig.need("git", "tar")
-    archive = subprocess.run(
-        ["git", "-C", release.HERE.parent.parent, "archive", COMMITS[version]],
-        capture_output=True, check=False)
-    if archive.returncode:
-        print(f"skipped: commit {COMMITS[version]} is not in the git history")
-        sys.exit(77)
     folder = release.BUILD / version / COMMITS[version]
-    folder.mkdir(exist_ok=True)
-    run_alone(version, "tar", "-xC", folder, "--skip-old-files",
-              input=archive.stdout)
+    try:
+        with locked(version):
+            git_history.extract(version, folder)
+    except unittest.SkipTest as reason:
+        print(f"skipped: {reason}")
+        sys.exit(77)
     return folder
 
 
@@ -55,10 +50,12 @@ def program(version, target, name=None):
     """Builds a CMake target of a release, and returns the program's path."""
     rig.need("cmake")
     build = source(version) / "build"
-    run_alone(version, "cmake", "-S", source(version), "-B", build,
-              "-DPOSTBAG_TESTS=OFF", "-DCMAKE_BUILD_TYPE=Debug")
-    run_alone(version, "cmake", "--build", build, "-j", str(os.cpu_count()),
-              "--target", target)
+    with locked(version):
+        subprocess.run(
+            ["cmake", "-S", build.parent, "-B", build, "-DPOSTBAG_TESTS=OFF",
+             "-DCMAKE_BUILD_TYPE=Debug"], check=True)
+        subprocess.run(["cmake", "--build", build, "-j", str(os.cpu_count()),
+                        "--target", target], check=True)
     return str(build / "bin" / (name or target))
 
 

@@ -40,6 +40,7 @@ import time
 import unittest.mock
 from pathlib import Path
 
+import git_history
 import release
 import released
 import rig
@@ -186,11 +187,8 @@ class Tests:
 
     def roll_back(self):
         """Makes later workers and verbs those of the release."""
-        try:
-            source = released.source(self.version)
-        except SystemExit:
-            self.skipTest("the release is not in the git history")
-        self.env["PYTHONPATH"] = str(source / "port/backend")
+        self.env["PYTHONPATH"] = old = os.path.join(self.folder, "old")
+        git_history.extract(self.version, old, "port/backend")
 
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(

@@ -20,6 +20,7 @@ from pathlib import Path
 
 import backend
 import fleet
+import git_history
 import rig
 import services
 import workers
@@ -27,7 +28,6 @@ import workers
 EXAMPLES = "boards/host/examples"
 MODULES = Path(os.environ["POSTBAG_BUILD"],
                "../clients/node_tools/node_modules").resolve()
-RELEASE_050, RELEASE_060 = "ef543d8e", "e9b54177"
 # Another test may still be compiling the driver.
 DRIVER = MODULES / "better-sqlite3/build/Debug/better_sqlite3.node"
 KINDS = ("c", "py", "js" if DRIVER.exists() else "py")
@@ -155,13 +155,8 @@ class Mix(workers.Case):
 
     def test_settings_converge_with_the_worker_and_clients_of_0_5_0(self):
         # The examples of 0.6.0 are the last that run on those clients.
-        for commit, folder in (RELEASE_050, "port"), (RELEASE_060, EXAMPLES):
-            archive = subprocess.run(["git", "archive", commit, folder],
-                                     cwd=backend.ROOT, capture_output=True)
-            if archive.returncode:
-                self.skipTest(f"commit {commit} is not in the git history")
-            subprocess.run(["tar", "x", "--one-top-level=old"], check=True,
-                           input=archive.stdout)
+        git_history.extract("0.5.0", "old/port", "port")
+        git_history.extract("0.6.0", f"old/{EXAMPLES}", EXAMPLES)
         self.source = Path("old").resolve()
         worker = self.worker("--alone")
         self.set("*", "interval_s", 60)

@@ -17,6 +17,7 @@ from unittest import mock
 
 import backend
 import events
+import git_history
 import psycopg
 import rig
 import samples
@@ -25,7 +26,6 @@ import workers
 from receiver import Receiver
 from test_command import PROGRAM
 
-RELEASE_050, RELEASE_060 = "ef543d8e", "e9b54177"
 MIB = 1024 * 1024
 INSERT = ("INSERT INTO postbag_message(gateway, topic, source, unprotected,"
           " attributes, payload) VALUES ({0}, 'gw/a/t', '', true, {0}, {0})")
@@ -63,19 +63,13 @@ class Case(workers.Case):
 
     def old(self, release, *words, until):
         """Starts a process of a release, from the git history."""
-        if not os.path.exists("old"):
-            archive = subprocess.run(
-                ["git", "archive", "--prefix=old/", f"{release}:port/backend"],
-                cwd=backend.ROOT, capture_output=True)
-            if archive.returncode:
-                self.skipTest("no git history")
-            subprocess.run(["tar", "-x"], input=archive.stdout, check=True)
+        git_history.extract(release, "old", "port/backend")
         process = self.keep(rig.Process(self.folder, f"old-{words[0]}",
                                         [*PROGRAM, *words], cwd="old"))
         process.wait_err(until)
         return process
 
-    def old_worker(self, url, release=RELEASE_050):
+    def old_worker(self, url, release="0.5.0"):
         return self.old(release, "run", self.mosquitto.uri(), "--db", url,
                         until="subscribed")
 
@@ -188,8 +182,8 @@ class Both:
 
     def test_processes_of_0_6_0_run_beside_these_and_take_over(self):
         self.refuse(500)
-        pusher, worker = self.pusher(), self.old_worker(self.url, RELEASE_060)
-        self.old(RELEASE_060, "push", self.receiver.url, "--db", self.url,
+        pusher, worker = self.pusher(), self.old_worker(self.url, "0.6.0")
+        self.old("0.6.0", "push", self.receiver.url, "--db", self.url,
                  until="standing by")
         self.store((b"bad1", {}), (b"bad2", {}), gateway="b")
         self.feed("1")
@@ -229,7 +223,7 @@ class Both:
                 "consumer store already stores")
         self.assertEqual(self.count("postbag_message"), 2)
         self.assertEqual(self.count("postbag_consumer"), 2)
-        self.old_worker(self.url, RELEASE_060)
+        self.old_worker(self.url, "0.6.0")
         self.assertIn("is stored twice", self.command("status"))
 
     def test_no_second_consumer_stores_beside_the_default_one(self):

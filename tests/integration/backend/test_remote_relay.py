@@ -3,15 +3,14 @@
 of 0.6.0."""
 import json
 import os
-import subprocess
 from pathlib import Path
 
-import backend
+import backend  # noqa: F401
+import git_history
 import rig
 import test_settings
 from test_command import PROGRAM
 
-RELEASE_060 = "e9b54177"
 SECTION = """
 [consumer postbag]
 filter = gw/{name}/postbag/do/+
@@ -93,12 +92,7 @@ class Sqlite(test_settings.Case):
             self.inspect_until("dead", 0)["counts"]["dead_commands"], 0)
 
     def released_worker(self, *words):
-        archive = subprocess.run(
-            ["git", "archive", "--prefix=old/", f"{RELEASE_060}:port/backend"],
-            cwd=backend.ROOT, capture_output=True)
-        if archive.returncode:
-            self.skipTest("release 0.6.0 is not in the git history")
-        subprocess.run(["tar", "-x"], input=archive.stdout, check=True)
+        git_history.extract("0.6.0", "old", "port/backend")
         Path("old/notes.py").write_text(HANDLER)
         return self.run_worker(*words, program=["env", "-C", "old", *PROGRAM])
 

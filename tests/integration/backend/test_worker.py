@@ -2,19 +2,18 @@
 """Tests postbag-backend's workers with other workers, with slow handlers, and
 with brokers that set limits."""
 import contextlib
-import os
 import random
 import re
 import shutil
 import signal
 import socket
 import sqlite3
-import subprocess
 import sys
 import time
 from pathlib import Path
 
-import backend
+import backend  # noqa: F401
+import git_history
 import pages
 import psycopg
 import rig
@@ -23,8 +22,6 @@ from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
-RELEASES = {"0.4.0": "8f005116", "0.5.0": "ef543d8e",
-            "0.6.0": "e9b54177", "0.7.0": "b54da85c"}  # git commits
 
 
 class Short(workers.Case):
@@ -343,13 +340,7 @@ class Long(workers.Case):
         self.wait_count("effect", 1)
 
     def released_workers(self, version, count):
-        archive = subprocess.run(
-            ["git", "-C", backend.ROOT, "archive",
-             f"{RELEASES[version]}:port/backend"], capture_output=True)
-        if archive.returncode:
-            self.skipTest(f"release {version} is not in the git history")
-        os.makedirs("old", exist_ok=True)
-        subprocess.run(["tar", "-xC", "old"], input=archive.stdout, check=True)
+        git_history.extract(version, "old", "port/backend")
         shutil.copy("app.py", "old")
         started = []
         for _ in range(count):

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: MIT
+"""Gets the files of earlier releases from the git history."""
+import os
+import subprocess
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
+           "0.4.0": "8f005116", "0.5.0": "ef543d8e", "0.6.0": "e9b54177",
+           "0.7.0": "b54da85c"}
+LAST = list(COMMITS)[-1]
+
+
+def extract(version, folder, part=""):
+    """Fills `folder` with a release's files, or with the contents of its
+    folder `part`. Files that exist already are kept. Without git or the
+    history, the calling test is skipped."""
+    try:
+        archive = subprocess.run(
+            ["git", "archive", f"{COMMITS[version]}:{part}"], cwd=ROOT,
+            capture_output=True, check=True).stdout
+    except (FileNotFoundError, subprocess.CalledProcessError) as error:
+        raise unittest.SkipTest(
+            f"release {version} is not in the git history") from error
+    os.makedirs(folder, exist_ok=True)
+    subprocess.run(["tar", "-xC", folder, "--skip-old-files"], input=archive,
+                   check=True)
