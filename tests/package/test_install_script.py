@@ -61,6 +61,14 @@ class Install(unittest.TestCase):
         self.assertIn("apt has no sqlite3", output)
         self.assertIn("--no-install-recommends cmake\n", output)
 
+    def test_dead_source_only_warns(self):
+        self.mock_debian()
+        self.mock("sudo", 'cat; echo "$*"; case $* in *update) exit 100; esac')
+        self.mock("apt-cache", r"printf 'cmake:\n  Candidate: 3\n'")
+        output = self.output(0, "demo")
+        self.assertIn("could not update every source", output)
+        self.assertIn("--no-install-recommends cmake\n", output)
+
     def test_script_lists_only_the_missing_tools_on_a_system_without_apt(self):
         for name in ("cmake", "pkg-config", "openssl", "sqlite3", "mosquitto",
                      "mosquitto_sub", "psql"):

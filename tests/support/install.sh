@@ -141,7 +141,8 @@ apt() {
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
         apt-get -q -y -o DPkg::Lock::Timeout=120 "$@" </dev/null
 }
-apt update
+apt update ||
+    echo "install.sh: warning: apt could not update every source; continuing with the others" >&2
 available=()
 candidates=$(LC_ALL=C apt-cache policy "${missing[@]}" |
     awk '/^[^ ]/ { name = $1 } $1 == "Candidate:" && $2 != "(none)" { print name }')
