@@ -15,6 +15,11 @@
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 
+# cmocka 2 deprecates macros whose replacements cmocka 1 lacks.  Some releases
+# misspell the switch.
+add_compile_definitions(
+  CMOCKA_DISABLE_DEPRECATION_WARNINGS CMOCKA_DISABLE_DEPRECTATION_WARNINGS)
+
 # postbag_add_test(NAME SOURCE [LIBRARY ...]): a cmocka program.  It may include
 # the internal headers of src/.
 function(postbag_add_test name source)

@@ -239,7 +239,7 @@ void broker_replace(struct broker *b, const char *to, const char *from)
 
 static void make_certificates(struct broker *b)
 {
-    run(b, "sh " POSTBAG_CERTIFICATES);
+    run(b, "sh \"" POSTBAG_CERTIFICATES "\"");
 }
 
 static void write_listener(struct broker *b, FILE *f,
