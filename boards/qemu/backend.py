@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import subprocess
+from collections import ChainMap
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,16 @@ def make_certificate(folder: Path, name: str, *options: str) -> None:
          "-addext", f"subjectAltName=DNS:{name}", "-days", "365",
          "-keyout", f"{name}.key", "-out", f"{name}.pem", *options],
         cwd=folder, check=True, capture_output=True)
+
+
+def parse_message(line: str) -> dict[str, Any]:
+    """Reads a line of `mosquitto_sub -F %j`.  Version 2.1 prints each user
+    property as an object of its own, so these are merged."""
+    message: dict[str, Any] = json.loads(line)
+    properties = message.get("properties", {})
+    if isinstance(user := properties.get("user-properties"), list):
+        properties["user-properties"] = dict(ChainMap(*user))
+    return message
 
 
 class Backend:
@@ -93,7 +104,7 @@ class Backend:
     def received(self, prefix: str) -> list[dict[str, Any]]:
         """The messages so far whose topic starts with `prefix`, in order."""
         lines = (self.folder / "received.json").read_text().split("\n")[:-1]
-        return [message for message in map(json.loads, lines)
+        return [message for message in map(parse_message, lines)
                 if message["topic"].startswith(prefix)]
 
     def flush(self) -> None:

@@ -63,6 +63,9 @@ class Received(rig.Message):
             if '"properties"' in said else {}
         self.content_type = given.get("content-type", "")
         self.user = given.get("user-properties", {})
+        if isinstance(self.user, list):  # since mosquitto 2.1
+            self.user = self.once(
+                [pair for each in self.user for pair in each.items()])
 
     @staticmethod
     def once(pairs):

@@ -66,6 +66,17 @@ def without_proxies():
             if not name.lower().endswith("_proxy")}
 
 
+def parse_message(line: bytes) -> dict:
+    """Reads a line of `mosquitto_sub -F %j`.  Since mosquitto 2.1, the user
+    properties are a list of objects, which this merges into one object."""
+    message = json.loads(line)
+    user = message.get("properties", {}).get("user-properties")
+    if isinstance(user, list):
+        message["properties"]["user-properties"] = {
+            name: value for pair in user for name, value in pair.items()}
+    return message
+
+
 class Stage:
     def __init__(self, folder, bin_folder):
         self.folder = folder
@@ -184,7 +195,7 @@ class Stage:
         for line in self.subscriber.stdout:
             if not line.endswith(b"\n"):  # it was killed while printing
                 break
-            message = json.loads(line)
+            message = parse_message(line)
             if message["topic"] == f"{RECEIPTS}/ask":
                 self._answer(json.loads(message["payload"]))
                 continue
