@@ -86,6 +86,10 @@ if(NOT BUILD_SHARED_LIBS)
 endif()
 package_test(qemu_verdict ${Python3_EXECUTABLE} -B ${here}/test_qemu_verdict.py)
 package_test(install_script ${Python3_EXECUTABLE} ${here}/test_install_script.py)
+if(TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
+  package_test(machine ${Python3_EXECUTABLE} -B ${here}/test_machine.py
+    $<TARGET_FILE:postbag_cli>)
+endif()
 package_test(subproject ${Python3_EXECUTABLE} -B ${here}/test_subproject.py)
 package_test(run_path ${Python3_EXECUTABLE} ${here}/test_run_path.py)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py

@@ -10,7 +10,7 @@ export Python3_ROOT_DIR=${Python3_ROOT_DIR:-/usr}
 # Debian keeps mosquitto and other tools outside an ordinary user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
-# build PRESET [TARGET [CMAKE-OPTION ...]]: warnings are errors.
+# build PRESET [TARGET [CMAKE-OPTION ...]]: warnings are errors by default.
 build() {
     local defines=(-DPOSTBAG_WERROR=ON "${@:3}")
     # gold links the hundreds of test programs two to three times as fast.
@@ -35,6 +35,15 @@ run_tests() {
 
 # test_label PRESET TEST-PRESET LABEL: builds only what that label's tests need.
 test_label() { build "$1" "$3_tests" && run_tests "$1" "$2"; }
+
+# The quick tier, after the checks of machine.sh.
+test_quick() {
+    # A newer compiler or library may warn of more, which must not stop a user.
+    build debug postbag_cli -DPOSTBAG_WERROR=OFF || return
+    need_outbox_in_build build/debug/bin/postbag
+    need_outbox build/debug/bin/postbag "${TMPDIR:-/tmp}" "Set TMPDIR to a folder on a local disk or in RAM."
+    cmake --build --preset debug --target quick_tests && run_tests debug quick
+}
 
 # Many tests mostly wait, so the sanitizer builds run beside them at the lowest
 # priority.  If one of those builds fails, its own stage reports the error.

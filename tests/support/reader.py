@@ -17,6 +17,7 @@ import pages
 import rig
 
 BROKER = "/usr/sbin/mosquitto"
+BROKER_COPY = "./mosquitto -c"
 BROKER_PORT = "18830"
 PORTS = (BROKER_PORT, "19090", "19100")
 
@@ -29,6 +30,8 @@ class Reader:
         self.wait_s = wait_s
         self.folder = folder
         self.changes = {
+            f"cp {BROKER}": f'cp "$(command -v {rig.MOSQUITTO})"',
+            BROKER_COPY: "./mosquitto -v -c",
             BROKER: f"{rig.MOSQUITTO} -v", "/path/to/postbag": pages.ROOT,
             **{port: str(rig.free_port()) for port in PORTS},
             **(changes or {})}
@@ -90,7 +93,7 @@ class Reader:
                 self.until(command, shown)
             else:
                 self.run(command)
-            if command.startswith(BROKER):
+            if command.startswith((BROKER, BROKER_COPY)):
                 self.until("cat broker.log", "running")
             elif re.match(r"mosquitto_sub .* & ", command):
                 self.until("cat broker.log", "Sending SUBACK")

@@ -10,11 +10,14 @@ import sys
 import tempfile
 import time
 import traceback
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 from stage import TOPICS, Stage, Trouble  # noqa: E402
 from story import Story  # noqa: E402
 from verdict import Verdict  # noqa: E402
+
+LOG_LINES = 10
 
 
 def say(text):
@@ -48,6 +51,15 @@ def show(verdict, seconds):
                        f"({seconds:.0f} s)"))
     else:
         say(colour(31, "FAILED: the report shows a broken guarantee"))
+
+
+def show_logs(folder: str) -> None:
+    """Prints the last lines of each log, which usually name the cause."""
+    for log in sorted(Path(folder).glob("*.log")):
+        lines = log.read_text("utf-8", "replace").splitlines()[-LOG_LINES:]
+        if lines:
+            say(colour(1, f"the end of {log.name}:"))
+            say("\n".join(f"  {line}" for line in lines))
 
 
 def run(folder, arguments):
@@ -94,7 +106,9 @@ def main():
     keep = arguments.keep
     try:
         is_good = run(folder, arguments)
-        keep = keep or not is_good
+        if not is_good:
+            keep = True
+            show_logs(folder)
     finally:
         if keep:
             say(f"kept: {folder}")

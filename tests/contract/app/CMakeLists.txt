@@ -31,13 +31,12 @@ endif()
 
 if(TARGET postbag_example_door AND TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
   find_program(POSTBAG_CXX NAMES c++ g++ clang++)
-  find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
   add_test(NAME test_app_readme COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_readme.py
     $<TARGET_FILE:postbag_example_door> ${POSTBAG_CXX})
   set(environment
     PYTHONPATH=${support}:${PROJECT_SOURCE_DIR}/tests/integration/cli
-    POSTBAG=$<TARGET_FILE:postbag_cli> MOSQUITTO=${MOSQUITTO})
+    POSTBAG=$<TARGET_FILE:postbag_cli>)
   set_tests_properties(test_app_readme PROPERTIES
     TIMEOUT 120 ENVIRONMENT "${environment}")
 endif()

@@ -3,7 +3,6 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
 # Every test_NAME.py here is the test cli_NAME.
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
@@ -16,7 +15,7 @@ foreach(name ${tests})
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
   set_tests_properties(cli_${name} PROPERTIES TIMEOUT 300
     SKIP_RETURN_CODE 77 ENVIRONMENT
-    "POSTBAG=$<TARGET_FILE:postbag_cli>;MOSQUITTO=${MOSQUITTO}")
+    "POSTBAG=$<TARGET_FILE:postbag_cli>")
   if(name MATCHES "^(outcome|relay_service)$" AND NOT POSTBAG_SANITIZE)
     set_property(TEST cli_${name} APPEND PROPERTY ENVIRONMENT
       "POSTBAG_KILLPOINT=$<TARGET_FILE:test_killpoint>")
@@ -54,7 +53,7 @@ if(NOT (BUILD_SHARED_LIBS OR POSTBAG_STATIC OR POSTBAG_SQLITE_SOURCE
   add_test(NAME cli_relay_stop_shared COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_relay_stop.py Stop)
   set_tests_properties(cli_relay_stop_shared PROPERTIES TIMEOUT 300 ENVIRONMENT
-    "POSTBAG=$<TARGET_FILE:test_shared_command>;MOSQUITTO=${MOSQUITTO}")
+    "POSTBAG=$<TARGET_FILE:test_shared_command>")
 endif()
 
 # The configuration reader by itself.

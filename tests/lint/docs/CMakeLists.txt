@@ -5,11 +5,10 @@ if(POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
 endif()
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 
-find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
 set(support ${PROJECT_SOURCE_DIR}/tests/support)
 set(environment
   PYTHONPATH=${support}:${PROJECT_SOURCE_DIR}/tests/integration/cli
-  POSTBAG=$<TARGET_FILE:postbag_cli> MOSQUITTO=${MOSQUITTO}
+  POSTBAG=$<TARGET_FILE:postbag_cli>
   CC=${CMAKE_C_COMPILER} CTEST=${CMAKE_CTEST_COMMAND}
   BUILD_DIR=${PROJECT_BINARY_DIR})
 foreach(name pages backlog brokers guides tour troubleshooting)
