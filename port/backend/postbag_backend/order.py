@@ -34,6 +34,10 @@ def in_order(
     of the gateway's key has been applied. `last` is the key's last applied
     version, or None.
 
+    Use it only for current values, and never for events such as sales. It
+    discards a resent, retried or recovered message that a newer one has
+    overtaken.
+
     `by` returns a message's key and version, or None to let it pass."""
     def guarded(db: Any, message: Message) -> object:
         found = by(message)
