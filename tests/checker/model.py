@@ -587,11 +587,13 @@ def waits_after_refusal(view, message, at):
 
 def may_test_topic(view, message, send):
     """While a refused message waits, the relay may test its topic by repeating
-    the key's last delivered message, unless that has expired."""
+    the key's last delivered message, unless that has expired.  A message of
+    another lane and topic does not count, since no order is promised there."""
     if message.ttl_ms and send.at > message.put_at + message.ttl_ms / 1000:
         return False
     others = [m for m in view.known
-              if message.key and m.key == message.key and m is not message]
+              if message.key and m.key == message.key and m is not message
+              and (m.lane == message.lane or m.topic == message.topic)]
     is_last = all(fate == "refused" for m in others if m.seq > message.seq
                   for fate in known_fates(view, m, send.at))
     return is_last and any(waits_after_refusal(view, m, send.at)

@@ -349,6 +349,19 @@ class Controls(unittest.TestCase):
         self.send(older)
         self.expect("repeated")
 
+    def test_topic_test_may_follow_only_another_lane_and_topic(self):
+        good = self.put("act/relay", key="k")
+        alarm = self.put("act/alarm", b"a", key="k", lane=1)
+        refused = self.put("act/relay", b"y", key="k")
+        self.send(good)
+        self.send(alarm)
+        self.send(refused, "refused")
+        self.send(good)
+        self.send(refused)
+        self.expect()
+        alarm.lane = 0
+        self.expect("repeated")
+
     def test_topic_is_not_tested_once_the_refused_message_is_accepted(self):
         good, refused = self.refuse_after(1)
         accepted = self.send(refused)

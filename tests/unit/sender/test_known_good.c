@@ -5,6 +5,7 @@
 #include "postbag/admin.h"
 
 #define READING "'gw/t', 'k', 0"
+#define ALARM "'gw/alarm', 'k', 1"
 
 static int breaks;
 
@@ -182,6 +183,36 @@ CASE(test_only_the_last_delivered_message_is_repeated)
     assert_in_range(broker.repeats, 1, 12);
     assert_int_equal(broker.stale, 0);
     assert_int_equal(broker.accepted, 7);
+}
+
+CASE(test_readings_pass_a_bad_one_that_follows_an_alarm_of_their_key)
+{
+    deliver_in_order(b, 1);
+    put(b, 1, ALARM);
+    run_seconds(b, 10);
+    put_a_bad_one(b);
+    assert_int_equal(broker.accepted, 4);
+}
+
+CASE(test_readings_pass_a_bad_one_while_a_copy_of_a_newer_alarm_is_kept)
+{
+    deliver_in_order(b, 1);
+    broker.poison = 3;
+    put(b, 2, ALARM);
+    run_seconds(b, 3600);
+    assert_int_equal(total(b, "dead_rows"), 1);
+    put_a_bad_one(b);
+    assert_int_equal(broker.accepted, 4);
+}
+
+CASE(test_no_repeat_follows_a_newer_message_of_its_own_priority)
+{
+    relay_open(&b->r);
+    put(b, 1, "'gw/t', 'k', 1");
+    put(b, 1, ALARM);
+    run_seconds(b, 10);
+    put_a_bad_one(b);
+    assert_int_equal(broker.stale, 0);
 }
 
 CASE(test_discarded_message_is_never_sent_to_test_its_topic)
