@@ -97,7 +97,8 @@ int postbag__transmit_row(struct transmit *x, const struct turn *t,
     const struct row *row, int is_held, int is_alone)
 {
     struct sender_context *ctx = x->ctx;
-    struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
+    /* A suspend since t->now_us would shift an event time that is counted back. */
+    struct moment now = postbag__moment_now(ctx->port, ctx->boot);
     struct slot message = postbag__transmit_slot(x, row, &now);
     struct postbag_frame frame;
     uint32_t token;

@@ -206,7 +206,7 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
     struct sender_context *ctx = b->ctx;
     struct lane *l = &b->cursor->lanes[t->lane];
     struct envelope *envelope = b->transmit->envelope;
-    struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
+    struct moment now = postbag__moment_now(ctx->port, ctx->boot);
     uint32_t limit = max_rows(b, first->splits);
     int result = 1;
 

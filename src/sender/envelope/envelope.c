@@ -3,9 +3,11 @@
 #include "sender/envelope/envelope.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/abi.h"
 #include "base/error.h"
 #include "base/hex.h"
 #include "base/rfc3339.h"
@@ -21,6 +23,8 @@
 static const char default_type[] = "postbag.message";
 
 enum { STRING_MAX = 65535 }; /* the longest string in MQTT 5 (section 1.5.4) */
+/* A smaller error is not corrected, so that a resend has the same time. */
+enum { CLOCK_TOLERANCE_MS = 5000 };
 
 static int refuse(struct envelope *e, const char *what)
 {
@@ -37,12 +41,33 @@ static int check_headers(struct envelope *e, const char *headers)
     return refuse(e, "headers are not a JSON object");
 }
 
-/* Omits the time if it is unknown, because a wrong time is worse than none. */
-static void set_time(
-    const struct row *row, const struct moment *now, struct attributes *out)
+/* Returns the time of the put, or 0 if it is unknown.
+ *
+ * A board may boot with the time that it last saved.  Once its clock is synchronized,
+ * we count back as if that clock had not been set.  A row without the mark keeps its
+ * time, because the boot clock of some boards stands still during a suspend. */
+static int64_t put_time(const struct postbag_port *port, const struct row *row,
+    const struct moment *now)
 {
     int64_t put_ms = postbag__row_put_ms(row, now);
 
+    if (!row->is_unsynced)
+        return put_ms;
+    struct row unset = *row;
+    unset.created_ms = 0;
+    int64_t counted_ms = postbag__row_put_ms(&unset, now);
+    int is_corrected = counted_ms > 0 &&
+                       llabs(counted_ms - put_ms) > CLOCK_TOLERANCE_MS &&
+                       POSTBAG__PORT_HAS(port, is_clock_unsynced) &&
+                       !port->is_clock_unsynced(port->ctx);
+    return is_corrected ? counted_ms : put_ms;
+}
+
+/* Omits the time if it is unknown, because a wrong time is worse than none. */
+static void set_time(
+    const struct row *row, int64_t put_ms, struct attributes *out)
+{
+    out->put_ms = put_ms;
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
@@ -67,7 +92,7 @@ static void get_attributes(const struct envelope *e, const struct row *row,
 
     postbag_id_format(&row->id, out->id);
     out->source = postbag__envelope_source(e, row->seq);
-    set_time(row, now, out);
+    set_time(row, put_time(e->port, row, now), out);
     (void)snprintf(out->sequence, sizeof(out->sequence), "%s-%020lld",
         e->streams == NULL
             ? e->stream
@@ -308,7 +333,7 @@ static int build_json(struct envelope *e, const struct row *row,
     if (err != POSTBAG_OK)
         return err;
     get_attributes(e, row, now, &a);
-    return postbag__json_event_build(&j, row, &a, now, out);
+    return postbag__json_event_build(&j, row, &a, out);
 }
 
 /* ---- checks for both versions ---- */
@@ -568,6 +593,7 @@ void postbag__envelope_use_options(
     e->source = config->source;
     e->raw_topics = config->raw_topics[0] == '\0' ? NULL : config->raw_topics;
     e->profile = ctx->profile;
+    e->port = ctx->port;
     e->pack.ctx = ctx;
     e->pack.deflates = strcmp(config->compress, "deflate") == 0;
 }

@@ -5,7 +5,7 @@
  *
  * Every attempt to send a row carries the same bytes, with two exceptions:
  * - The remaining TTL shrinks.
- * - The event time can change if the row was put before the clock was set.
+ * - The event time can change if the row was put before the clock was synchronized.
  *
  *   envelope.c    checks the row, chooses its form, and builds the user
  *                 properties for MQTT 5 (binary mode)
@@ -45,6 +45,7 @@ struct pack {
 
 struct envelope {
     struct db *db;
+    const struct postbag_port *port;
     enum envelope_kind kind;
     /* Topics that match these filters are sent without an envelope.  The string is
      * borrowed, and may be NULL. */

@@ -410,10 +410,8 @@ static int encode_data(
  * attribute exists for MQTT 3.1.1, which has no expiry property.  It is omitted if
  * the time of the put is unknown because the clock was not set. */
 static const char *expiry_of(
-    const struct row *row, const struct moment *now, char out[RFC3339_SIZE])
+    const struct row *row, int64_t put_ms, char out[RFC3339_SIZE])
 {
-    int64_t put_ms = postbag__row_put_ms(row, now);
-
     if (row->ttl_ms <= 0 || put_ms == 0 || row->ttl_ms > INT64_MAX - put_ms)
         return NULL;
     postbag__rfc3339(put_ms + row->ttl_ms, out);
@@ -453,8 +451,7 @@ static int take_event(
  *   finds only the first of several members with the same name, and cannot find a
  *   name that contains an escape. */
 int postbag__json_event_build(const struct json_event *j, const struct row *row,
-    const struct attributes *a, const struct moment *now,
-    struct postbag_frame *out)
+    const struct attributes *a, struct postbag_frame *out)
 {
     char expiry[RFC3339_SIZE];
     const char *headers;
@@ -494,7 +491,7 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
         SQL_TEXT(a->id), SQL_TEXT(a->source), SQL_TEXT(a->type),
         SQL_TEXT(a->time), SQL_TEXT(a->sequence), SQL_TEXT(row->key),
         SQL_TEXT(a->key_version), SQL_TEXT(content_type_of(row, data.form)),
-        SQL_TEXT(expiry_of(row, now, expiry)), SQL_TEXT(headers),
+        SQL_TEXT(expiry_of(row, a->put_ms, expiry)), SQL_TEXT(headers),
         SQL_INT(data.form), SQL_TEXT_N(data.bytes, data.len),
         SQL_TEXT(a->replay), SQL_TEXT(a->time_quality));
     if (err == POSTBAG_OK)

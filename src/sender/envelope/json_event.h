@@ -5,7 +5,6 @@
 #define POSTBAG_SRC_SENDER_JSON_EVENT_H
 
 #include "base/arena.h"
-#include "base/moment.h"
 #include "base/rfc3339.h"
 #include "db/db.h"
 #include "outbox/row.h"
@@ -22,6 +21,7 @@
 struct attributes {
     char id[37], when[RFC3339_SIZE], sequence[64], version[24];
     const char *source, *type, *key_version, *replay, *time, *time_quality;
+    int64_t put_ms; /* the value of `time`, or 0 */
 };
 
 /* What the JSON encoder needs.  All of it is borrowed from struct envelope. */
@@ -39,7 +39,7 @@ struct json_event {
  * row's headers must be NULL or begin like a JSON object.  EINVAL means that the
  * row can never be sent; db->fault says why. */
 POSTBAG_CHECK int postbag__json_event_build(const struct json_event *j,
-    const struct row *row, const struct attributes *a, const struct moment *now,
+    const struct row *row, const struct attributes *a,
     struct postbag_frame *out);
 
 #endif
