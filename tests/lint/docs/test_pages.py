@@ -17,6 +17,7 @@ import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README_BYTES = 10_000
+MAX_CHANGELOG_BYTES = 8_000
 MAX_MANUAL_WORDS = 74_000
 PUBLIC_TABLES = ("outbox", "outbox_status", "outbox_held", "outbox_lost",
                  "inbox")
@@ -57,6 +58,10 @@ class Pages(harness.CliTest):
     def test_readme_is_within_its_size_limit(self):
         self.assertLessEqual(len(PAGES["README.md"].encode()),
                              MAX_README_BYTES)
+
+    def test_changelog_is_within_its_size_limit(self):
+        self.assertLessEqual(len(PAGES["CHANGELOG.md"].encode()),
+                             MAX_CHANGELOG_BYTES)
 
     def test_manual_is_within_its_word_limit(self):
         words = sum(len(text.split()) for path, text in PAGES.items()

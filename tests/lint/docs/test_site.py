@@ -101,6 +101,10 @@ class Site(unittest.TestCase):
         self.assertIn("#clear-the-queue", self.search("clear queue")[0])
         self.assertIn("#newest-first", self.search("newest first")[0])
 
+    def test_search_finds_the_steps_of_an_upgrade(self):
+        self.assertIn("docs/upgrading.html#an-expiring-ca",
+                      self.search("expiring CA"))
+
     def test_search_leaves_out_history_and_internals(self):
         for query in "when you upgrade", "where to add":
             self.assertNotRegex(" ".join(self.search(query)),
