@@ -96,6 +96,12 @@ package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
 set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)
 
+foreach(condition Fast Busy Stranger)
+  string(TOLOWER machines_${condition} name)
+  postbag_add_job(${name} prove debug
+    ${Python3_EXECUTABLE} -B ${here}/test_machines.py ${condition})
+endforeach()
+
 postbag_add_job(package_debian prove packages ${here}/debian)
 postbag_add_job(gateway_demo prove armhf boards/qemu/demo --no-install)
 postbag_add_job(gateway_booted prove armhf ${Python3_EXECUTABLE} ${here}/booted.py)

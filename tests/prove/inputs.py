@@ -25,6 +25,7 @@ RUNNER = ("tests/prove/", "tests/run", ".ci/")
 # and its value is a pattern for the paths of those files.
 ALSO = {"docs_": r".*\.md$",
         "package_debian": r".*\.md$|tests/package/test_debs",
+        "machines_": "tests/(run|unit|contract|integration|fault/crash)",
         "cross_": "tests/(unit|contract/port|fault/sim)/",
         "musl_": "tests/package/cross/apt",
         "musl_suite": r"tests/(unit|contract)/|README\.md|docs/schema",

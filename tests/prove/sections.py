@@ -78,6 +78,11 @@ ROUNDS = (
              "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
              "|integration_(basics|commands_kill|commands_pull|lanes"
              "|writers)$"),),
+    # This round needs an idle machine, so it follows those that wait for
+    # BUILDS_AHEAD.
+    (Section("machines", "machines_",
+             "the quick tests on a fast and on a busy machine; the README's"
+             " commands as an ordinary user", is_searched=False),),
     (Section("kernel", "kernel_",
              "power cuts and full disks on real file systems, in qemu"),
      Section("gateway", "gateway_",
