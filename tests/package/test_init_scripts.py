@@ -269,4 +269,4 @@ class Procd(Case):
 
 if __name__ == "__main__":
     POSTBAG = sys.argv.pop(1)
-    unittest.main()
+    unittest.main(verbosity=2)

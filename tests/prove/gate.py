@@ -17,8 +17,13 @@ import inputs  # noqa: E402
 import proof  # noqa: E402
 import sections  # noqa: E402
 
+sys.path.append(str(ctest.ROOT / "tests/support"))
+import skips  # noqa: E402
+
 RESULTS = ctest.ROOT / "build/proof"
 SEEDS = ctest.ROOT / "tests/prove/seeds"
+# A "partial" test has skipped cases for allowed reasons, and passed the others.
+ACCEPTED = ("passed", "partial")
 
 # One run of a test in the release gate.  `name` is unique among the jobs.
 # `seed` is None, or a seed from tests/prove/seeds with which the test once
@@ -78,9 +83,15 @@ def keep(job, result):
     if blind:
         result = result._replace(state="failed",
                                  output="\n".join([result.output, *blind]))
+    skipped = skips.find(result.output)
+    if skipped and result.state == "passed":
+        is_allowed = all(skips.is_allowed(why, skips.ALLOWED_IN_GATE)
+                         for _, why in skipped)
+        result = result._replace(state="partial" if is_allowed else "skipped")
     (RESULTS / f"{job.name}.json").write_text(json.dumps({
         "fingerprint": job.fingerprint, "state": result.state,
-        "seconds": result.seconds, "lines": lines}), "utf-8")
+        "seconds": result.seconds, "lines": lines, "skipped": skipped}),
+        "utf-8")
     ctest.show(result, RESULTS / f"{job.name}.log")
 
 
@@ -90,7 +101,7 @@ def state(job):
 
 def run_round(jobs):
     """Runs the jobs that have not passed yet, and returns their number."""
-    due = [job for job in jobs if state(job) != "passed"]
+    due = [job for job in jobs if state(job) not in ACCEPTED]
     for seed in dict.fromkeys(job.seed for job in due):
         batch = {job.test.name: job for job in due if job.seed == seed}
         section = next(iter(batch.values())).section
@@ -104,7 +115,7 @@ def run_round(jobs):
 
 
 def evidence(jobs):
-    return proof.rows_of(line for job in jobs if state(job) == "passed"
+    return proof.rows_of(line for job in jobs if state(job) in ACCEPTED
                          for line in load(job)["lines"])
 
 
@@ -112,18 +123,22 @@ def summarize(jobs, is_whole):
     """Prints a table of the results.  Returns the reasons why the release gate
     has not passed, or an empty list if it has."""
     seconds = {job.name: (load(job) or {}).get("seconds", 0) for job in jobs}
-    print("\nsection      tests  passed  seconds, summed")
+    for job in jobs:
+        for case, why in (load(job) or {}).get("skipped", ()):
+            print(f"{job.name} skipped {case}: {why}")
+    print("\nsection      tests  passed  partial  seconds, summed")
     for name in dict.fromkeys(job.section.name for job in jobs):
         own = [job for job in jobs if job.section.name == name]
         passed = sum(state(job) == "passed" for job in own)
-        print(f"{name:<12} {len(own):5} {passed:7}"
+        partial = sum(state(job) == "partial" for job in own)
+        print(f"{name:<12} {len(own):5} {passed:7} {partial:8}"
               f" {sum(seconds[job.name] for job in own):8.0f}")
     slowest = sorted(seconds, key=seconds.get, reverse=True)[:5]
     print("slowest: " + ", ".join(f"{name} {seconds[name]:.0f} s"
                                   for name in slowest))
     rows = evidence(jobs)
     problems = [f"{state(job)}: {job.name}, see {RESULTS / job.name}.log"
-                for job in jobs if state(job) != "passed"]
+                for job in jobs if state(job) not in ACCEPTED]
     problems += proof.unknown(rows)
     return problems + proof.missing(rows) if is_whole else problems
 

@@ -73,8 +73,9 @@ class Project(unittest.TestCase):
         for name, text in FILES.items():
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text, "utf-8")
-        shutil.copy(HERE.parent / "support/presets.sh",
-                    self.root / "tests/support")
+        for name in "presets.sh", "skips.py":
+            shutil.copy(HERE.parent / "support" / name,
+                        self.root / "tests/support")
         self.append("tests/prove/sections.py", SECTIONS)
         subprocess.run(["git", "init", "-q"], cwd=self.root, check=True)
 
@@ -167,6 +168,17 @@ assert open("{self.root}/build/niceness").read() == "19\\n"
         for text in "", "print('proof: F2 trials=0 seeds=0..0')":
             path.write_text(text, "utf-8")
             self.assertIn("F2: nothing was", self.call("gate.py", code=1))
+
+    def test_skipped_case_is_named_and_needs_an_allowed_reason(self):
+        for why, code in ("not installed: promtool", 1), ("no IPv6", 0):
+            (self.root / "tests/one/test_a3.py").write_text(
+                "import unittest\nclass Case(unittest.TestCase):\n"
+                f"    def test_x(self): self.skipTest({why!r})\n"
+                "unittest.main(verbosity=2)\n")
+            output = self.call("gate.py", code=code)
+            self.assertIn(f"a-a3 skipped test_x: {why}", output)
+            self.assertRegex(output, rf"\na +3 +2 +{1 - code} ")
+        self.assertIn("has passed: 0 of 4", self.call("gate.py"))
 
     def test_gate_refuses_an_unknown_section_or_test_name(self):
         self.assertIn("no section 'c'", self.call("gate.py", "c", code=1))

@@ -6,36 +6,44 @@ slowest tests, and each test that failed or was skipped.
     tally.py BUILD/STAGE.xml ...
 
 Reads ctest's JUnit files.  Fails if a file is missing or a test failed.  With
-CI=true in the environment, a skipped test is a failure too, because CI can
-install every tool.  The exceptions are tests that need something that the
-machine does not permit (namespaces, mounts) or that Debian 12 lacks.
+CI=true in the environment, a skip is a failure too, unless skips.py lists its
+reason.  A test with a skipped case never counts as passed.
 """
+import collections
 import os
-import re
 import sys
 import xml.etree.ElementTree as ElementTree
 
-# If the reason for a skipped test begins like this, no installation would
-# help.  So CI does not count that skip as a failure.
-FORBIDDEN = ("not permitted: ", "not in Debian 12: ")
+sys.dont_write_bytecode = True
+import skips  # noqa: E402
 
 
 def reason(output):
     """Returns why a test was skipped, which is the last line of its output."""
     lines = [line.strip() for line in output.splitlines() if line.strip()]
-    return lines[-1].removeprefix("skipped: ") if lines else "no reason given"
+    return lines[-1].removeprefix("skipped: ") if lines else skips.NO_REASON
 
 
-def skips(case):
+def skips_of(case):
     """Returns a list of (name, reason): for the CTest test if it was skipped,
-    or else for each cmocka case that was skipped inside it."""
+    or else for each case that was skipped inside it."""
     name = case.get("name")
     output = case.findtext("system-out") or ""
     if case.get("status") in ("notrun", "disabled"):
         return [(name, reason(output))]
-    inner = re.findall(r"^\[  SKIPPED \] (\w+)$", output, re.MULTILINE)
-    return [(f"{name}: {test}", "skipped by the test itself")
-            for test in sorted(set(inner))]
+    return [(f"{name}: {test}", why) for test, why in skips.find(output)]
+
+
+def is_refused(why):
+    return (os.environ.get("CI") == "true"
+            and not skips.is_allowed(why, skips.ALLOWED_IN_CI))
+
+
+def verdict(case):
+    reasons = [why for _, why in skips_of(case)]
+    if case.get("status") == "fail" or any(map(is_refused, reasons)):
+        return "failed"
+    return "skipped" if reasons else "passed"
 
 
 def told(case, lines=12):
@@ -53,36 +61,37 @@ def slowest(cases, count=5):
 
 
 def tally(path):
-    """Prints the summary of one JUnit file.  Returns the numbers of tests that
-    ran, that failed, and that were skipped for lack of an installable tool."""
+    """Prints the summary of one JUnit file.  Returns each test's verdict."""
     stage = os.path.basename(path).removesuffix(".xml")
     try:
         cases = ElementTree.parse(path).getroot().findall("testcase")
     except (OSError, ElementTree.ParseError) as error:
         print(f"{stage}: no result: {error}")
-        return 1, 1, 0
+        return ["failed"]
     failed = [case for case in cases if case.get("status") == "fail"]
-    skipped = [skip for case in cases for skip in skips(case)]
+    skipped = [skip for case in cases for skip in skips_of(case)]
     print(f"{stage}: {len(cases)} tests, {len(failed)} failed, "
           f"{len(skipped)} skipped")
     print(f"  slowest: {slowest(cases)}")
     for name, why in skipped:
         print(f"  skipped {name}: {why}")
+        if is_refused(why):
+            print("    FAILED: CI allows only the reasons in"
+                  " tests/support/skips.py")
     for case in failed:
         print(f"  failed {case.get('name')}:")
         print("".join(f"    {line}\n" for line in told(case)), end="")
-    lacking = [why for _, why in skipped if not why.startswith(FORBIDDEN)]
-    ran = [case for case in cases if case.get("status") in ("run", "fail")]
-    return len(ran), len(failed), len(lacking)
+    return list(map(verdict, cases))
 
 
 def main():
-    ran, failed, skipped = map(sum, zip(*map(tally, sys.argv[1:])))
-    if skipped and os.environ.get("CI") == "true":
-        print("CI=true: a test that is skipped for want of a tool is a failure")
-        ran, failed = ran + skipped, failed + skipped
-    print(f"{ran - failed} passed, {failed} failed")
-    return 1 if failed else 0
+    counts = collections.Counter(
+        each for path in sys.argv[1:] for each in tally(path))
+    line = f"{counts['passed']} passed, {counts['failed']} failed"
+    if counts["skipped"]:
+        line += f", {counts['skipped']} skipped in whole or in part"
+    print(line)
+    return 1 if counts["failed"] else 0
 
 
 if __name__ == "__main__":

@@ -105,4 +105,4 @@ class Check(RelayCase):
 
 if __name__ == "__main__":
     FIRMWARE = sys.argv.pop(1)
-    unittest.main()
+    unittest.main(verbosity=2)

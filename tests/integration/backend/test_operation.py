@@ -97,7 +97,8 @@ class Short(Case):
         self.assertRegex(text, r"oldest_command_age_seconds \d{10}")
         self.assertRegex(text, "worker_errors_total [1-9]")
         self.assertIn("running", self.get("/")[1])
-        if shutil.which("promtool"):
+        with self.subTest("promtool accepts the metrics"):
+            self.need("promtool")
             subprocess.run(["promtool", "check", "metrics"], input=text,
                            text=True, check=True)
 

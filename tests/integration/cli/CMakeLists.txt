@@ -12,7 +12,7 @@ if(POSTBAG_SANITIZE)
 endif()
 foreach(name ${tests})
   add_test(NAME cli_${name} COMMAND ${Python3_EXECUTABLE} -B
-    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py --verbose)
   set_tests_properties(cli_${name} PROPERTIES TIMEOUT 300
     SKIP_RETURN_CODE 77 ENVIRONMENT
     "POSTBAG=$<TARGET_FILE:postbag_cli>")
@@ -29,7 +29,8 @@ if(NOT POSTBAG_SANITIZE)
     "POSTBAG_MOCK_ADJTIMEX=$<TARGET_FILE:test_mock_adjtimex>")
 endif()
 
-set_tests_properties(cli_forward_kill cli_forward_rules PROPERTIES TIMEOUT 1800)
+set_tests_properties(cli_commands cli_forward_kill cli_forward_rules
+  PROPERTIES TIMEOUT 1800)
 # This test needs much CPU time in the relay's thread, which has a low priority.
 # Beside other busy tests, that thread runs over ten times slower.
 set_tests_properties(cli_many_dead PROPERTIES RUN_SERIAL ON)
@@ -51,7 +52,7 @@ if(NOT (BUILD_SHARED_LIBS OR POSTBAG_STATIC OR POSTBAG_SQLITE_SOURCE
   target_link_options(test_shared_command PRIVATE
     LINKER:--wrap=SSL_read,--no-as-needed)
   add_test(NAME cli_relay_stop_shared COMMAND ${Python3_EXECUTABLE} -B
-    ${CMAKE_CURRENT_SOURCE_DIR}/test_relay_stop.py Stop)
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_relay_stop.py --verbose Stop)
   set_tests_properties(cli_relay_stop_shared PROPERTIES TIMEOUT 300 ENVIRONMENT
     "POSTBAG=$<TARGET_FILE:test_shared_command>")
 endif()

@@ -119,7 +119,7 @@ client_id = gw-${{id}}
         # containers. Then only check the error message.
         if result.returncode == USAGE:
             self.assertIn("/etc/machine-id is missing", result.err)
-            return
+            self.skipTest("this machine has no id")
         own, = re.findall(r"/([0-9a-f]{32})\.db is missing", result.err)
         self.assertIn(own, [path.read_text().strip() for path in map(
             pathlib.Path, ("/etc/machine-id", "/var/lib/dbus/machine-id"))

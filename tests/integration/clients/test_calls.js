@@ -31,7 +31,10 @@ function inMemory() {
   return own;
 }
 
-test("connect sets the three SQLite pragmas", { skip: isBuiltIn }, () => {
+const onlyIf = (isItsDriver) =>
+  ({ skip: !isItsDriver && "runs with the other SQLite driver" });
+
+test("connect sets the three SQLite pragmas", onlyIf(!isBuiltIn), () => {
   assert.deepEqual(["synchronous", "busy_timeout", "wal_autocheckpoint"].map(
     (name) => db.pragma(name, { simple: true })), [2, 5000, 1000]);
 });
@@ -44,7 +47,7 @@ test("a transaction keeps a busy timeout that was changed", () => {
   }
 });
 
-test("a missing, foreign or newer file is refused", { skip: isBuiltIn }, () => {
+test("a missing, foreign or newer file is refused", onlyIf(!isBuiltIn), () => {
   assert.throws(() => postbag.connect(`${path}.2`), /does not exist/);
   assert.ok(!fs.existsSync(`${path}.2`));
   const other = new Database(`${path}.2`).exec("CREATE TABLE state(n)");
@@ -192,7 +195,7 @@ test("a callback that outlives its transaction cannot put", async () => {
   assert.deepEqual(rows("SELECT seq FROM outbox", own), []);
 });
 
-test("put works after its connection is reopened", { skip: !isBuiltIn }, () => {
+test("put works after its connection is reopened", onlyIf(isBuiltIn), () => {
   db.close();
   db.open();
   put("t", "x");

@@ -232,6 +232,7 @@ class Node(languages.Node, languages.Case):
         self.env = {**self.env, "POSTBAG_DB": self.db_path}
         tests = self.start(HERE / "test_calls.js")
         self.assertEqual(tests.popen.wait(rig.WAIT_S), 0, tests.out())
+        print(f"\n{tests.out()}", flush=True)  # It names the skipped cases.
 
     def test_worker_threads_and_cluster_workers_outlast_the_first_user(self):
         self.db.connection.close()  # it would keep the WAL

@@ -80,4 +80,4 @@ class Programs(harness.CliTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)
