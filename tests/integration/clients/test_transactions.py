@@ -19,6 +19,7 @@ import sqlalchemy
 from sqlalchemy import orm
 
 import languages
+import pages
 import rig
 from node_tools import HERE
 
@@ -389,6 +390,25 @@ class Threads(Case):
             postbag.transaction(db)(put)(db)
         put(db)
         self.in_thread(list, parts)
+        self.assert_both(1)
+
+    def test_manuals_fastapi_dependency_allows_a_block_on_another_thread(self):
+        code = pages.only_block("docs/clients.md", "### FastAPI", "py")
+        names = {}
+        exec(code.replace("gateway.db", str(self.db_path)), names)
+
+        def request():
+            parts, given = names["get_db"](), []
+            self.in_thread(lambda: given.append(next(parts)))
+            db, = given
+            with postbag.transaction(db):
+                db.execute(INSERT)
+                put(db)
+            return parts
+
+        self.in_thread(request().close)
+        self.assert_both(0)
+        self.in_thread(list, request())
         self.assert_both(1)
 
     def test_inbox_takes_turns_with_other_threads(self):
