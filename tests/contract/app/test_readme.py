@@ -6,11 +6,13 @@ sends to mosquitto.
 """
 import os
 import re
+import shlex
 import subprocess
 import sys
 import unittest
 
 import pages
+import rig
 from forwarding import ForwardCase
 
 CODE, = pages.blocks(pages.read("README.md"), "c")
@@ -39,10 +41,15 @@ class Program(ForwardCase):
 
     def test_sql_example_stores_both_rows_or_neither_and_delivers(self):
         broker = self.start_broker("broker")
-        client = self.client(broker)
         block, = (block.replace(LOCAL_BROKER, broker.uri())
                   for block in pages.blocks(pages.read("README.md"), "sh")
                   if LOCAL_BROKER in block)
+        subscribe, block = block.split("&\n", 1)
+        subscriber = rig.Process(self.folder, "subscriber", [
+            "stdbuf", "-oL", *shlex.split(subscribe), "-d", "-h", "127.0.0.1",
+            "-p", str(broker.port)])
+        self.addCleanup(subscriber.clean_up)
+        subscriber.wait_out("Subscribed")
         path = os.path.dirname(PROGRAM) + ":" + os.environ["PATH"]
         self.db = self.path("gateway.db")
         for text, code, rows in ((block, 0, 1), (block, 0, 2),
@@ -55,7 +62,7 @@ class Program(ForwardCase):
             status = self.status()
             self.assertEqual((status["put"], status["delivered"]),
                              (rows, rows))
-        self.assertIn("open", client.until("open"))
+        subscriber.wait_out(block.split("# prints: ")[1])
 
     def test_example_logs_to_standard_error(self):
         done = subprocess.run([PROGRAM, "ftp://127.0.0.1"], cwd=self.folder,

@@ -77,7 +77,8 @@ class Pages(harness.CliTest):
 
     def test_readme_and_getting_started_install_with_the_same_options(self):
         readme, guide = (
-            re.findall(r"-DPOSTBAG_\S+", pages.blocks(PAGES[path], "sh")[0])
+            re.findall(r"-DPOSTBAG_\S+", pages.blocks(
+                pages.section(PAGES[path], "## Install"), "sh")[0])
             for path in ("README.md", "docs/getting-started.md"))
         self.assertTrue(guide)
         self.assertCountEqual(readme, guide)
@@ -118,6 +119,7 @@ class Pages(harness.CliTest):
             os.mkdir(folder)
             self.db = os.path.join(folder, "gateway.db")
             self.init()
+            self.sql("CREATE TABLE sale(cents)")  # the README's own table
             for language, code in examples:
                 with self.subTest(path, code=code[:60]):
                     getattr(self, f"run_{language}")(code)
