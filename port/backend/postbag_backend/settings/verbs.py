@@ -55,7 +55,7 @@ def read(db: Database, gateway: str | None) -> list[Record]:
     with db.transaction(write=False):
         _check_tables(db)
         if gateway not in (None, FLEET):
-            return _of_gateway(db, str(gateway))
+            return of_gateway(db, str(gateway))
         rows = db.run(f"SELECT gateway, {COLUMNS} FROM postbag_setting"
                       " WHERE ? OR gateway = ? ORDER BY gateway <> ?, 1, 2",
                       gateway is None, FLEET, FLEET)
@@ -85,7 +85,8 @@ def _send_again(db: Database, gateway: str, name: str, text: str) -> None:
                " WHERE ? OR gateway = ?", gateway == FLEET, gateway)
 
 
-def _of_gateway(db: Database, gateway: str) -> list[Record]:
+def of_gateway(db: Database, gateway: str) -> list[Record]:
+    """Inside a transaction, reads its document beside what it holds."""
     fleet, own = Document().overlay(_rows(db, FLEET)), _rows(db, gateway)
     document = fleet.overlay(own)
     own_names = {str(name) for name, text, is_unset in own if not (

@@ -112,7 +112,7 @@ def _messages(db: Database, name: str, now_ms: int) -> Html:
 def _settings(db: Database, name: str) -> Html:
     with db.transaction(write=False):
         has_reported = queries.has_reported_settings(db, name)
-    records = settings.read(db, name) if has_reported else []
+        records = settings.of_gateway(db, name) if has_reported else []
     records.sort(key=lambda each: each["problem"] is None)
     return section(
         "Settings", f"{queries.ROWS} of {len(records):,}"
