@@ -42,9 +42,10 @@ def differing_settings(records: list[Record]) -> list[str]:
 def loss(lost: losses.Loss) -> str:
     """A loss with its period, as a clause."""
     start = f" from {date(lost.since_ms)}" if lost.since_ms else ""
+    fate = "are lost for good" if lost.is_certain else "cannot be resent"
     return (f"the database {'lacks' if lost.is_certain else 'may lack'}"
             f" messages delivered{start} until {date(lost.until_ms)}"
-            + ", which are lost for good" * lost.is_final)
+            + f", which {fate}" * lost.is_final)
 
 
 def lost_periods(db: Database, records: list[Record]) -> list[str]:

@@ -8,11 +8,13 @@ set(test ${CMAKE_CURRENT_SOURCE_DIR}/test)
 foreach(name activity wire push push_order recent)
   postbag_add_process_test(backend_${name} ${test}_${name}.py)
 endforeach()
-foreach(name tables remote restores)
+foreach(name tables remote restores seal)
   postbag_add_process_test(backend_${name} ${test}_${name}.py Sqlite)
   postbag_add_process_test(backend_${name}_postgresql ${test}_${name}.py
     Postgresql)
 endforeach()
+postbag_add_process_test(backend_restores_one_millisecond ${test}_restores.py
+  OneMillisecond)
 postbag_label(quick backend_wire backend_tables backend_remote)
 postbag_add_process_test(backend_command ${test}_command.py Short)
 postbag_add_process_test(backend_command_long ${test}_command.py Long)
@@ -87,3 +89,4 @@ postbag_add_process_test(backend_restores_relay ${test}_restores_relay.py Sqlite
 postbag_add_process_test(backend_restores_relay_postgresql
   ${test}_restores_relay.py Postgresql)
 postbag_label(prove backend_restores_relay_postgresql)
+postbag_add_process_test(backend_failover ${test}_restores_relay.py Failover)

@@ -2,6 +2,8 @@
 """Tests `recover` with mosquitto and real relays."""
 import contextlib
 import json
+import shutil
+import signal
 import sqlite3
 import subprocess
 from pathlib import Path
@@ -191,7 +193,7 @@ class Sqlite(Case):
         self.assertEqual((board.folder / "pumped").read_text(), "xxx")
         self.wait_rows("postbag_request WHERE name = 'resend'")
 
-    def test_unsent_messages_during_a_restart_are_no_loss(self):
+    def test_unsent_messages_during_a_failover_are_no_loss(self):
         Path("acl").write_text("topic readwrite gw/#\n")
         self.mosquitto = self.broker(lines=("acl_file acl",))
         worker = self.run_worker()
@@ -202,6 +204,7 @@ class Sqlite(Case):
         for words in ("refused", "gw/a/t --ttl=1ms", "gw/a/t --coalesce=t"):
             for _ in range(2):
                 board.call("put", *words.split(), "-m", "x")
+        self.sql("DELETE FROM postbag_seal")
         self.run_worker()
         board.start()
 
@@ -217,6 +220,54 @@ class Postgresql(Sqlite):
     def setUp(self):
         super().setUp()
         self.use(self.url)
+
+
+class Failover(Case):
+    def new_server(self):
+        return services.Postgresql(self.enterContext(contextlib.ExitStack()),
+                                   "--fsync=off")
+
+    def copy_to_standby(self, primary, standby):
+        """It gets no later changes, like a standby that lags."""
+        data = standby.log.parent / "data"
+        shutil.rmtree(data)
+        subprocess.run(
+            [services.find("pg_basebackup"), "-d", primary.url(), "-D", data,
+             "--checkpoint=fast", "--no-sync"],
+            check=True, cwd=data.parent, **standby.options)
+        (data / "standby.signal").touch()
+        standby.ready = "ready to accept read"
+        standby.start()
+
+    def test_standby_is_promoted_under_a_running_worker(self):
+        primary, standby = self.new_server(), self.new_server()
+        standby.stop()
+        self.use(f"{primary.url()},{standby.log.parent}")
+        worker = self.run_worker()
+        lost, whole = Board(self, "lost"), Board(self, "whole")
+        self.send(5, lost, whole)
+        primary.stop_signal = signal.SIGINT  # an orderly stop
+        self.db.close()
+        primary.stop()
+        primary.start()
+        self.send(5, lost, whole)
+        self.assertEqual(self.sql("TABLE postbag_break"), [])
+
+        self.copy_to_standby(primary, standby)
+        for words in ("status", "metrics", "messages lost", "commands",
+                      "requests", "settings", "dead list"):
+            self.call(*words.split(), "--db", standby.url())
+        self.send(30, lost)
+        self.db.close()
+        primary.stop()
+        worker.wait_err("read-only transaction")
+        standby.sql("SELECT pg_promote()")
+        self.send(1, lost, whole)
+        self.assertEqual(list(self.losses()), ["lost"])
+        self.recover("--wait", 0)
+        self.assert_stored()
+        self.assertEqual(len(self.sql("TABLE postbag_break")), 1)
+        self.assertNotIn("cannot write", worker.err())
 
 
 if __name__ == "__main__":

@@ -150,6 +150,7 @@ class Long(Case):
                      " source, unprotected, attributes, payload) SELECT 0,"
                      " name, '', '', true, '1', '' FROM postbag_gateway")
             self.sql("UPDATE postbag_gateway SET day = 9")
+            scene.receive(self.db, *map(samples.message, range(2, 600)))
             worker = self.run_worker("--keep-messages=6m", "--keep-days=1",
                                      "--keep-commands=2h")
             for text in ("WARNING: --keep-messages is only 6 minutes",

@@ -20,6 +20,11 @@ def has_colleague(db: Database, consumer: str, worker: str) -> bool:
                        " AND consumer = ? AND id <> ?", consumer, worker))
 
 
+def has_any(db: Database) -> bool:
+    """Whether a live worker of any consumer is behind or overloaded."""
+    return bool(db.run(f"SELECT 1 FROM {WORKERS} WHERE state <> 'dead'"))
+
+
 def overloaded(db: Database) -> dict[str, int]:
     """How many running workers of each consumer have long been behind."""
     if not db.has_table("postbag_behind"):
