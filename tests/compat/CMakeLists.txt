@@ -5,7 +5,7 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0)
+set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 0.8.0)
 set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
 # The firmware of a release, built with the headers of a release or "current".
@@ -66,7 +66,7 @@ if(NOT POSTBAG_SANITIZE)
   compat_test(backend)
   # compat_backend leaves these classes out, to keep CI short.
   compat_test_of(backend backend_postgresql Postgresql040 Postgresql050
-    Postgresql060 Postgresql070)
+    Postgresql060 Postgresql070 Postgresql080)
   compat_test(backend_restores)
   compat_test(backend_roles)
   postbag_label(prove compat_backend_postgresql compat_backend_restores

@@ -23,6 +23,15 @@ The databases of 0.7.0 have other contents. The back end was restored from a
 backup, and gw1 was killed while it resent its 30 readings. It has answered
 `inspect`, `resend '*'` and the broadcast "all", and `dismiss` waits for it.
 The gateway gw2 is away, so its resend and its copy of the broadcast wait.
+
+In 0.8.0, the worker was killed in the middle of `recover`. Each gateway has a
+database, such as NAME-gw1.db, and its readings count from 0. The backup had
+ten readings of each.
+
+  gw1  was killed while it resent. It has 61 readings.
+  gw2  is away, and has not been asked. It has 30 readings.
+  gw3  has resent, but had purged the readings 10 to 255 of its 281.
+  gw4  was forgotten, and has no database.
 """
 import contextlib
 import functools
@@ -224,6 +233,9 @@ class Sqlite:
     SELECT sql FROM sqlite_schema
     WHERE name GLOB 'postbag_*' AND name <> 'postbag_status' UNION ALL
     SELECT cid || name FROM pragma_table_info('postbag_status')"""
+    COLUMNS = """
+    SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_info(t.name) c
+    WHERE t.type = 'table'"""
 
     def empty(self):
         self.env["POSTBAG_BACKEND_DB"] = self.place = self.place + ".new"
@@ -249,6 +261,9 @@ class Postgresql:
       is_identity, column_default) FROM information_schema.columns
     WHERE table_name LIKE 'postbag%' UNION ALL
     SELECT indexdef FROM pg_indexes WHERE tablename LIKE 'postbag%'"""
+    COLUMNS = """
+    SELECT table_name, column_name FROM information_schema.columns
+    JOIN pg_tables ON tablename = table_name WHERE schemaname = 'public'"""
 
     def empty(self):
         self.place = backend.empty_postgresql().url()
@@ -460,19 +475,24 @@ class Postgresql060(Tests060, Postgresql, test_cli.Case):
     pass
 
 
-class Tests070(Tests):
-    version = "0.7.0"
+class RemoteTests(Tests):
+    """For the releases whose gateways answer requests."""
 
     def start_gateway(self, name):
-        options = {**GATEWAY, "keep_s": "2d", "sections": GATEWAY["sections"]
+        """It keeps messages by their number, since the frozen ones age."""
+        options = {**GATEWAY, "keep_rows": 999, "sections": GATEWAY["sections"]
                    + "\n[consumer postbag]\nfilter = gw/gw1/postbag/do/+"}
         return self.relay(self.mosquitto.uri(), **{
             key: str(value).replace("gw1", name)
             for key, value in options.items()})
 
-    def readings(self):
+    def readings(self, name="gw1"):
         return [int(payload) for topic, _, payload in self.rows(MESSAGES)
-                if topic == "gw/gw1/t"]
+                if topic == f"gw/{name}/t"]
+
+
+class Tests070(RemoteTests):
+    version = "0.7.0"
 
     def wait_answers(self, line, count):
         rig.wait_for(lambda: count * ["answered"] == [
@@ -534,8 +554,89 @@ class Postgresql070(Tests070, Postgresql, test_cli.Case):
     pass
 
 
-load_tests = released.only_in_proof(Postgresql040, Postgresql050,
-                                    Postgresql060, Postgresql070)
+class Tests080(RemoteTests):
+    version = "0.8.0"
+    # These times are on the clocks of the frozen gateways.
+    UNSHIFTED = ("since_ms", "report_ms", "purged_before_ms")
+
+    def load(self):
+        """Shifts the server's times, so that the worker was killed a minute
+        ago. Otherwise the recovery would expire after a week."""
+        super().load()
+        (killed_ms,), = self.rows("SELECT heartbeat_ms FROM postbag_answering")
+        shift_ms = int(time.time() - 60) * 1000 - killed_ms
+        with contextlib.closing(self.connect()) as db, db:
+            for table, column in self.rows(self.COLUMNS):
+                if column.endswith("_ms") and column not in self.UNSHIFTED:
+                    # A smaller value is a duration, or 0 for "never".
+                    db.execute(f"UPDATE {table} SET {column} = {column} +"
+                               f" {shift_ms} WHERE {column} > 1e12")
+
+    def resume_gateway(self, name):
+        """Starts a frozen gateway, and waits until its resend is done."""
+        self.new_path()
+        shutil.copyfile(self.frozen / f"{self.name}-{name}.db", self.db_path)
+        self.pass_for_original()
+        self.start_gateway(name)
+        rig.wait_for(lambda: (name, "done") in self.rows(
+            "SELECT gateway, state FROM postbag_resend"), name, interval=.1)
+
+    def losses(self):
+        return {row["gateway"]: problem
+                for row in json.loads(self.output("status -o json"))
+                for problem in row["problems"]
+                if problem in ("lost_confirmed", "may_lack")}
+
+    def assert_recovered(self):
+        self.assertCountEqual(self.readings("gw1"), range(61))
+        self.assertCountEqual(self.readings("gw2"), range(30))
+        self.assertCountEqual(self.readings("gw3"),
+                              [*range(10), *range(256, 281)])
+        self.assertEqual(self.losses(), {"gw3": "lost_confirmed"})
+
+    def test_recovery_goes_on_after_an_upgrade(self):
+        self.assertEqual(len(self.readings()), 25)
+        self.start_worker()
+        self.assertEqual(self.losses(), {"gw1": "lost_confirmed",
+                                         "gw3": "lost_confirmed"})
+        for name in "gw3", "gw1", "gw2":
+            self.resume_gateway(name)
+        self.assert_recovered()
+        done = self.call("recover --wait")
+        self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
+        self.assertRegex(done.stdout, "gw3: .*lost for good")
+        self.output("recover --dismiss gw3")
+        self.assertEqual(self.losses(), {})
+
+    def test_recovery_goes_on_after_an_upgrade_a_kill_and_a_rollback(self):
+        worker = self.start_worker()
+        self.resume_gateway("gw1")
+        worker.kill()
+        self.roll_back()
+        self.start_worker()
+        self.resume_gateway("gw2")
+        self.assert_recovered()
+
+    def test_ids_of_a_forgotten_gateway_survive_an_upgrade(self):
+        before = self.rows(MESSAGES)
+        self.start_worker()
+        self.repeat(*next(row for row in before if row[0] == "gw/gw4/t"))
+        self.publish(self.mosquitto, "gw/gw4/t", "1")
+        rig.wait_for(lambda: 1 in self.readings("gw4"),
+                     "the repeat is processed", interval=.05)
+        self.assertEqual(self.readings("gw4"), [0, 1])
+
+
+class Sqlite080(Tests080, Sqlite, test_cli.Case):
+    pass
+
+
+class Postgresql080(Tests080, Postgresql, test_cli.Case):
+    pass
+
+
+load_tests = released.only_in_proof(
+    Postgresql040, Postgresql050, Postgresql060, Postgresql070, Postgresql080)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

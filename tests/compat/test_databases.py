@@ -81,6 +81,11 @@ The sample databases are listed below, under the release that wrote them.
                   reply in inbox_dead_reply
   starter.db      made by the starter, with setup-remote.ini; an open valve, a
                   setting, a raised alarm, and kept and pending messages
+0.8.0:
+  discarded.db    three kept messages, of which outbox_discarded names the
+                  second; a pending message
+  starter-080.db  like starter.db, with setup-remote-080.ini; two migrations,
+                  and the result of a leak test
 
 wire.json has the messages that the released relay sent from each database,
 with receipts off.
@@ -111,7 +116,8 @@ ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # A relay creates these tables and indexes only when it first needs them, so a
 # new database lacks them.
 ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
-             "outbox_detach", "outbox_discard", "inbox_dead_reply"}
+             "outbox_detach", "outbox_discard", "inbox_dead_reply",
+             "outbox_discarded"}
 # With overflow = drop_oldest, these triggers had different SQL before 0.4.0.
 # Today's relay replaces the old triggers, so the schema test does not compare
 # their SQL with today's.

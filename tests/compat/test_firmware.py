@@ -52,6 +52,9 @@ reply {"litres":2}
 requeued 0
 shared 20
 answered 1 dead_requests 0
+""", "0.8.0": """\
+busy 1
+payload kept
 """}
 
 

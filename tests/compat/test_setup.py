@@ -12,7 +12,8 @@ Release 0.5.0 wrote these files, and read each of them without a warning:
 Release 0.6.0 wrote the same files, whose names end in -060. It also wrote
 setup-certificate.ini, with --name '${certificate}' and --mqtt-version 3.1.1.
 
-Release 0.7.0 wrote setup-remote.ini, with --remote.
+Release 0.7.0 wrote setup-remote.ini, with --remote. That of 0.8.0 ends in
+-080.
 
 The tests change only paths, addresses, two long delays, and the times for
 which command ids and messages are kept.
@@ -216,26 +217,32 @@ class Fleet060(Fleet):
 
 class Remote(Case):
     def test_gateway_answers_requests_and_has_kept_its_messages(self):
-        self.copy("starter.db")
+        self.copy(self.released("starter.db"))
         self.pass_for_original()
         self.mosquitto = self.broker()
         replies = self.subscriber(self.mosquitto, topic="gw/gw1/res/test")
         relay, _ = self.start("setup-remote.ini", "gw1",
-                              ("keep_s = 2d", "keep_rows = 100"))
+                              ("keep_s = .d", "keep_rows = 100"))
         self.assert_read_without_a_warning()
         requests = test_cli.groups("json-keys-requests.txt")
-        for count, (line, keys) in enumerate(requests.items()):
+        for line, keys in requests.items():
             verb, payload = line.split()
             self.publish(self.mosquitto, f"gw/gw1/postbag/do/{verb}", payload,
                          "-D", "publish", "user-property", "id", verb,
                          "-D", "publish", "response-topic", "gw/gw1/res/test")
-            reply = json.loads(rig.wait_for(
-                lambda at=count: replies.payloads()[at:], verb)[0])
+            # A resend can repeat earlier replies before its own arrives.
+            reply = json.loads(rig.wait_for(lambda cause=verb: [
+                one.payload for one in replies.messages()
+                if one.property("causationid") == cause], verb)[0])
             self.assert_kept(keys, test_cli.json_keys(reply))
             if verb == "resend":
                 self.assertGreater(reply["messages"], 0)
                 self.assertFalse(reply["purged"])
         self.assertEqual(relay.end(), 0, relay.err())
+
+
+class Remote080(Remote):
+    suffix = "-080"
 
 
 class Certificate(Case):

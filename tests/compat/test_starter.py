@@ -11,6 +11,8 @@ import test_setup
 
 
 class Starter(test_setup.Case):
+    version = "0.7.0"
+
     def build(self, archive):
         work = Path(self.folder, archive.parent.name)
         work.mkdir()
@@ -27,7 +29,7 @@ class Starter(test_setup.Case):
         return work / "build/bin/firmware"
 
     def check(self, program):
-        self.copy("starter.db")
+        self.copy(self.released("starter.db"))
         self.pass_for_original()
         broker = self.broker()
         sent = self.subscriber(broker, topic="gw/gw1/#")
@@ -51,9 +53,12 @@ class Starter(test_setup.Case):
         self.end(firmware)
 
     def test_released_starter_builds_and_continues_its_work(self):
-        for archive in release.files("starter.tar.gz"):
-            with self.subTest(archive.parent.name):
-                self.check(self.build(archive))
+        archive, = release.files("starter.tar.gz", self.version)
+        self.check(self.build(archive))
+
+
+class Starter080(Starter):
+    version, suffix = "0.8.0", "-080"
 
 
 if __name__ == "__main__":

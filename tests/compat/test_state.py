@@ -369,6 +369,18 @@ class State060(Case):
         relay.wait_err('"bench"')
 
 
+class State080(Case):
+    def test_replay_leaves_out_what_the_release_has_discarded(self):
+        self.open("discarded.db")
+        broker = self.broker()
+        listener = self.subscriber(broker)
+        self.ok("replay", "--from", "1")
+        self.relay_once(broker.uri())
+        self.assertCountEqual(
+            [one.payload for one in self.all_messages(listener, "end")],
+            ["first", "third", "pending"])
+
+
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

@@ -467,6 +467,10 @@ class From070(From060):
     version = rollback_to = "0.7.0"
 
 
+class From080(From070):
+    version = rollback_to = "0.8.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -526,12 +530,22 @@ class KilledFrom060To060(KilledFrom060):
 
 class KilledFrom070(From070):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom070To070(KilledFrom070):
+    rollback_to = "0.7.0"
+
+
+class KilledFrom080(From080):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
-    From010, From020, From030, From040, From050, From060, KilledFrom010To030,
-    KilledFrom020To020, KilledFrom020To030, KilledFrom030To030,
-    KilledFrom040To040, KilledFrom050To050, KilledFrom060To060)
+    From010, From020, From030, From040, From050, From060, From070,
+    KilledFrom010To030, KilledFrom020To020, KilledFrom020To030,
+    KilledFrom030To030, KilledFrom040To040, KilledFrom050To050,
+    KilledFrom060To060, KilledFrom070To070)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
