@@ -22,7 +22,7 @@ import skips  # noqa: E402
 
 RESULTS = ctest.ROOT / "build/proof"
 SEEDS = ctest.ROOT / "tests/prove/seeds"
-# A "partial" test has skipped cases for allowed reasons, and passed the others.
+# A "partial" test has skipped cases for allowed reasons, and passed the rest.
 ACCEPTED = ("passed", "partial")
 
 # One run of a test in the release gate.  `name` is unique among the jobs.
