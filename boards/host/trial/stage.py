@@ -14,7 +14,7 @@ import time
 
 from wire import Wire
 
-WAIT_S = 10
+WAIT_S = 60  # This only detects a hang, also on a busy machine.
 DEVICE = "gw/host"
 RECEIPTS = f"{DEVICE}/receipt"
 TOPICS = [f"{DEVICE}/evt/#", f"{DEVICE}/alarm/#", f"{DEVICE}/cmd/+/res",
@@ -189,7 +189,9 @@ class Stage:
     def wait_for_subscription(self, client, topic):
         """Before that the broker keeps nothing for the client."""
         wait_for(f"{client} has subscribed", lambda:
-                 f"{client} 1 {topic}" in self.text("broker.log"))
+                 f"{client} 1 {topic}" in self.text("broker.log")
+                 or self.firmware.poll() is not None)
+        self._need_firmware()
 
     def _listen(self):
         for line in self.subscriber.stdout:
@@ -234,9 +236,12 @@ class Stage:
                 f"tcp://127.0.0.1:{self.wire.port}", self.path("run"),
                 *receipt_topic, stdout=commits, env=environment)
 
-    def kill_firmware(self):
+    def _need_firmware(self) -> None:
         if self.firmware.poll() is not None:
             raise Trouble("the firmware ended by itself, see firmware.log")
+
+    def kill_firmware(self):
+        self._need_firmware()
         self.firmware.kill()
         self.firmware.wait()
 

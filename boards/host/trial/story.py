@@ -113,7 +113,7 @@ class Story:
         self.act("the broker and the subscriber are back; the firmware resends"
                  " the messages that have no receipt")
         comes_true(lambda: self.look() or
-                   self.lost_by_broker <= set(stage.heard), 30)
+                   self.lost_by_broker <= set(stage.heard))
 
     def unheard(self):
         """The ids of acknowledged messages that the subscriber lacks."""
@@ -199,7 +199,7 @@ class Story:
         def is_drained():
             self.look()
             return self.pubacks_after(since) and self.status["pending"] < 64
-        wait_for("the backlog is gone", is_drained, 30)
+        wait_for("the backlog is gone", is_drained)
 
     def stamp(self):
         return f"{time.monotonic() - self.begun:5.1f} s  "
