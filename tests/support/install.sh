@@ -34,7 +34,7 @@ full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0
-    python3-django python3-alembic)
+    python3-django python3-alembic prometheus)
 fleet=(postgresql python3-psycopg python3-paho-mqtt)
 full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
@@ -43,7 +43,7 @@ static=(gcc libc6-dev make cmake ninja-build pkg-config perl tcl dpkg-dev
 site=(doxygen mkdocs mkdocs-material mkdocstrings-python-handlers black)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
     golang-go golang-github-mattn-go-sqlite3-dev
-    cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check prometheus
+    cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check
     prometheus-node-exporter lintian debootstrap systemd-container
     nats-server nginx haproxy pgbouncer qemu-system-x86 f2fs-tools libinih-dev
     btrfs-progs chromium chromium-driver python3-selenium qemu-system-mips
@@ -169,7 +169,7 @@ if [ "$had_erlang" = no ] && is_installed erlang-base; then
 fi
 for package in "${available[@]}"; do
     case $package in
-    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd | ejabberd | rabbitmq-server)
+    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd | ejabberd | rabbitmq-server | prometheus*)
         disable "$package"
         ;;
     esac
