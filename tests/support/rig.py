@@ -437,7 +437,7 @@ class Database:
     """A plain SQL client of the gateway's database."""
 
     def __init__(self, path):
-        self.connection = sqlite3.connect(path, timeout=10, uri=True,
+        self.connection = sqlite3.connect(path, timeout=WAIT_S, uri=True,
                                           isolation_level=None)
 
     def run(self, sql, *values):
