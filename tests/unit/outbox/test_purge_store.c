@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include <sqlite3.h>
 
+#include "outbox/discarded_store.h"
 #include "purge_steps.h"
 
 PLAIN_CASE(test_purge_keeps_all_rows_if_none_is_settled)
@@ -33,6 +34,22 @@ PLAIN_CASE(test_purge_deletes_settled_rows_up_to_the_cursor)
     temp_db_settle_all(&t, "main", 300);
     assert_int_equal(purge_all(&t, 0), 300);
     assert_int_equal(lowest(&t), 301);
+    temp_db_close(&t);
+}
+
+PLAIN_CASE(test_discarded_range_is_remembered_until_its_last_row_is_purged)
+{
+    struct temp_db t;
+    const struct dest d = {.db = &t.db, .name = "main"};
+
+    temp_db_open(&t);
+    temp_db_put(&t, 600, 0);
+    assert_ok(postbag__discarded_note(&d, 101, 300));
+    assert_ok(postbag__discarded_note(&d, 301, 302));
+    temp_db_settle_all(&t, "main", 301);
+    assert_int_equal(purge_all(&t, 0), 301);
+    assert_int_equal(postbag__discarded_contains(&d, 300), 0);
+    assert_int_equal(postbag__discarded_contains(&d, 302), 1);
     temp_db_close(&t);
 }
 
