@@ -12,8 +12,13 @@
 #include <stdint.h>
 
 /* When each kind of wait ends, counted from the request to exit.  The wait for PUBACKs
- * ends first, which leaves time to save the cursor. */
-enum exit_limit { EXIT_PUBACKS_MS = 5000, EXIT_LOCKS_MS = 6000 };
+ * ends first, which leaves time to save the cursor.  The wait to store a program's
+ * result ends last, because the program would otherwise run again. */
+enum exit_limit {
+    EXIT_PUBACKS_MS = 5000,
+    EXIT_LOCKS_MS = 6000,
+    EXIT_RESULTS_MS = 14000
+};
 
 /* Any thread may call `age_ms`, which returns the time since the request to exit, or 0
  * if there is none. */

@@ -84,6 +84,7 @@ struct db {
     /* The connection's usual busy_ms.  postbag__turn_take saves it here before
      * setting a temporary value, and postbag__turn_release restores it. */
     uint32_t own_busy_ms;
+    int stores_result; /* selects EXIT_RESULTS_MS of base/exit_limit.h */
     int has_turn; /* set between postbag__turn_take and postbag__turn_release */
     /* If not 0, a turn waits at least this long at the gate.  A timeout clears it, so
      * that a series of turns does not wait so long again and again. */

@@ -11,6 +11,7 @@ from forwarding import LONG, TwoWayCase
 from harness import OK, wait_for
 
 LIMIT_S = 8
+LIMIT_WITH_RESULT_S = 16
 UNSAVED = "[postbag]\nack_delay_ms = 60000\n"
 
 
@@ -21,10 +22,10 @@ class Locking:
         other.execute("BEGIN IMMEDIATE")
         return other
 
-    def assert_stops(self, relay):
+    def assert_stops(self, relay, limit_s=LIMIT_S):
         begun = time.monotonic()
         self.assertEqual(relay.stop(), OK)
-        self.assertLess(time.monotonic() - begun, LIMIT_S, relay.log_text())
+        self.assertLess(time.monotonic() - begun, limit_s, relay.log_text())
 
 
 class Stop(Locking, ConsumerCase):
@@ -44,10 +45,11 @@ class Stop(Locking, ConsumerCase):
         self.db = paths[2]
         self.assertEqual(self.status()["delivered"], 1)
 
-    def start_program(self):
+    def start_program(self, status=0):
         """Returns while a program runs, which ends when `go` exists."""
         self.start(section("a", self.script(
-            "a", "touch begun; until [ -e go ]; do sleep 0.05; done")))
+            "a", "touch begun; until [ -e go ]; do sleep 0.05; done;"
+            f" exit {status}")))
         self.send("a", "1")
         wait_for(lambda: os.path.exists(self.path("begun")), "the program")
 
@@ -70,9 +72,27 @@ class Stop(Locking, ConsumerCase):
         self.assertEqual(self.sql("SELECT state FROM inbox"), [("done",)])
         self.assertNotIn("crash", self.running.log_text())
 
+    def test_result_of_a_program_is_stored_after_other_waits_have_ended(self):
+        self.start_program()
+        other = self.lock()
+        self.running.process.terminate()
+        self.write("go", "")
+        time.sleep(7)
+        other.close()
+        self.assert_stops(self.running)
+        self.assertEqual(self.sql("SELECT state FROM inbox"), [("done",)])
+
+    @LONG
+    def test_with_a_result_that_can_never_be_stored(self):
+        self.start_program()
+        self.lock()
+        self.write("go", "")
+        self.assert_stops(self.running, LIMIT_WITH_RESULT_S)
+        self.assertIn("its result is lost", self.running.log_text())
+
     @LONG
     def test_during_a_reload_that_waits_for_the_lock(self):
-        self.start_program()
+        self.start_program(status=1)
         self.lock()
         self.write("go", "")
         self.config(self.mosquitto.port, more="[postbag]\nmax_rows = 99\n")
