@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -237,6 +238,18 @@ static void advise_of_image(const struct plan *p)
             : "In the image, leave\n/etc/machine-id empty",
         AS_WORD(p->owner.name[0] != '\0' ? p->owner.name : "root"),
         AS_WORD(folder));
+}
+
+/* The variable's value is not printed, since it may have a password. */
+void advice_proxy(const struct plan *p)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread changes them */
+    if (getenv("https_proxy") != NULL || getenv("http_proxy") != NULL)
+        (void)printf(
+            "The environment names a proxy. To use it, add this line below "
+            "[mqtt] in\n%s:\n    proxy = http://HOST:PORT\n"
+            "To connect directly, unset http_proxy and https_proxy.\n\n",
+            p->config);
 }
 
 void advice_all(const struct plan *p)

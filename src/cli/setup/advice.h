@@ -7,6 +7,8 @@
 
 /* Print the lines for mosquitto's acl_file. */
 void advice_acl(const struct plan *p);
+/* If the environment names a proxy, print how to use it. */
+void advice_proxy(const struct plan *p);
 /* Print all advice: whether receipts are on, the lines for the broker's ACL, and
  * how to start the relay. */
 void advice_all(const struct plan *p);

@@ -12,6 +12,7 @@
 
 #include "common/error.h"
 #include "common/fstab.h"
+#include "config/no_proxy.h"
 #include "doctor/probe.h"
 #include "ini/check.h"
 #include "ini/production.h"
@@ -29,6 +30,7 @@ struct setup {
      * to test the broker.  Receipts are always on in this copy. */
     struct config config;
     int may_fall_back; /* MQTT 3.1.1 may be tried if MQTT 5 fails */
+    int needs_proxy;   /* the environment forbids a direct connection */
 };
 
 /* ---- work that runs as the relay's user --------------------------------- */
@@ -129,6 +131,27 @@ static int check_places(const struct plan *p, const struct args *args)
     return code == CLI_OK && !p->is_fleet ? storage_check(p->db, "--db") : code;
 }
 
+/* The transport may refuse a direct connection because the environment names a proxy.
+ * The user then has to add the option `proxy`, so we check as if it were there. */
+static int check_options(struct setup *s)
+{
+    const struct postbag_paho_config direct = {.struct_size = sizeof(direct),
+        .uri = s->config.mqtt.uri,
+        .client_id = "setup"};
+    struct postbag_transport *transport;
+    struct postbag_fault why;
+
+    no_proxy_apply(direct.uri);
+    if (postbag_paho_new(&transport, &direct, &why) == POSTBAG_OK)
+        transport->ops->destroy(transport);
+    else
+        s->needs_proxy = strstr(why.text, "set option proxy") != NULL;
+    s->config.mqtt.proxy = s->needs_proxy ? "http://proxy.invalid:3128" : NULL;
+    int err = ini_check_options(&s->config);
+    s->config.mqtt.proxy = NULL;
+    return cli_exit_code(err);
+}
+
 static int prepare(struct setup *s, const struct args *args)
 {
     struct plan *p = &s->plan;
@@ -157,7 +180,7 @@ static int prepare(struct setup *s, const struct args *args)
         code = storage_make_folders(p->config, NULL);
     if (code == CLI_OK)
         code = file_try(p, &s->config);
-    return code == CLI_OK ? cli_exit_code(ini_check_options(&s->config)) : code;
+    return code == CLI_OK ? check_options(s) : code;
 }
 
 static int test(struct setup *s)
@@ -222,7 +245,9 @@ int cli_setup(const struct args *args)
     mark_lines(args);
     s.may_fall_back = args->mqtt_version == NULL;
     int code = prepare(&s, args);
-    if (code == CLI_OK && args->offline) {
+    if (code == CLI_OK)
+        advice_proxy(&s.plan);
+    if (code == CLI_OK && (args->offline || s.needs_proxy)) {
         mark_print(MARK_NONE);
         (void)puts("broker: not tested; later, run postbag doctor --config "
                    "FILE --end-to-end");

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests that the `postbag` command connects directly to a broker if the
 environment, such as no_proxy, exempts that broker from the HTTP proxy."""
+import os
 import unittest
 
 from harness import OK, USAGE, RelayCase
@@ -57,6 +58,35 @@ uri = {uri}
             result = self.relay_to(uri, no_proxy=no_proxy)
             self.assertEqual(result.returncode, USAGE, result.err)
             self.assertIn("unset", result.err)
+
+    def test_setup_writes_its_file_and_never_connects_past_the_proxy(self):
+        broker = self.broker("allow_anonymous true", "log_type all")
+        proxy = f"http://me:secret@127.0.0.1:{self.nowhere()}"
+        for number, (scheme, *flags) in enumerate((
+                ["tcp"], ["ssl"], ["ssl", "--offline"])):
+            ini = self.path(f"{number}.ini")
+            result = self.run_with(
+                "setup", f"{scheme}://127.0.0.1:{broker.port}", "--name", "a",
+                "--db", self.db, "--config", ini, *flags, https_proxy=proxy,
+                no_proxy="example.org")
+            self.assertEqual(result.returncode, OK, result.err)
+            self.assertIn("broker: not tested", result.out)
+            self.assertIn("proxy = http://", result.out)
+            self.assertNotIn("secret", result.out + result.err)
+            with open(ini, "a", encoding="utf-8") as file:
+                file.write(f"[mqtt]\nproxy = {proxy}\n")
+            os.chmod(ini, 0o600)
+            result = self.run_with("relay", "--check", "-c", ini,
+                                   https_proxy=proxy)
+            self.assertEqual(result.returncode, OK, result.err)
+        self.assertNotIn("New client", broker.err())
+
+    def test_setup_tests_a_broker_that_no_proxy_lists(self):
+        result = self.run_with(
+            "setup", self.broker().uri(), "--name", "a", "--db", self.db,
+            "--config", self.path("a.ini"), no_proxy="127.0.0.1")
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertNotRegex(result.out, "broker: not tested|proxy =")
 
     def test_doctor_reports_the_version_and_build_option_of_paho(self):
         report = self.json("doctor", self.db)
