@@ -174,6 +174,9 @@ class Reject extends Error {
 /** The handler has a bug that no retry can cure, so the command fails. */
 class OwnReject extends Reject {}
 
+/** Its message has only sizes, so the command's sender may read it. */
+class ReplyTooLarge extends OwnReject {}
+
 /**
  * The errors of replies that cannot be encoded.  The handler has done its work
  * by then, so it must not run again.
@@ -802,7 +805,7 @@ function checkSettings(db) {
  * @property {boolean} wasLocked The previous attempt met a lock.
  * @property {string} [error]
  * @property {"rejected" | "failed" | "expired"} [status] If it is dead.
- * @property {string} [reason] The message of the handler's Reject.
+ * @property {string} [reason] The text for the command's sender.
  * @property {boolean} [isTemporary]
  */
 
@@ -1093,7 +1096,8 @@ class Inbox {
       const isStuck = attempt.wasLocked
         && (ageMs ?? 0) > attempt.consumer.retryCapMs
         && /BUSY/.test(`${codeOf(error)}${codeOf(error?.cause)}`);
-      if (error instanceof Reject && !(error instanceof OwnReject))
+      if (error instanceof ReplyTooLarge
+          || (error instanceof Reject && !(error instanceof OwnReject)))
         attempt.reason = String(error.message);
       if (error instanceof Reject)
         attempt.status = error instanceof OwnReject ? "failed" : "rejected";
@@ -1173,10 +1177,10 @@ class Inbox {
     const size = Buffer.byteLength(payload);
     const most = Number(meta(this.#db, "max_payload"));
     if (size > most)
-      throw new OwnReject(
+      throw new ReplyTooLarge(
         `the reply has ${size} bytes; max_payload is ${most}`);
     if (Buffer.byteLength(Object.values(fields).join("")) > MAX_REPLY_FIELDS)
-      throw new OwnReject("the reply's headers and content type exceed"
+      throw new ReplyTooLarge("the reply's headers and content type exceed"
         + ` ${MAX_REPLY_FIELDS} bytes`);
     if (/\P{ASCII}/u.test(fields.content_type ?? ""))
       throw new OwnReject("the reply's content type must be ASCII");

@@ -192,6 +192,10 @@ class _OwnReject(Reject):
     """The handler has a bug that no retry can cure, so the command fails."""
 
 
+class _ReplyTooLarge(_OwnReject):
+    """Its text has only sizes, so the command's sender may read it."""
+
+
 class Config(NamedTuple):
     """The device's name and the path of its database."""
 
@@ -1377,7 +1381,9 @@ class Inbox:
             is_stuck = (attempt.was_locked
                         and (age_ms or 0) > attempt.consumer.retry_cap_ms
                         and "is locked" in f"{error}{error.__cause__}")
-            if isinstance(error, _OwnReject):
+            if isinstance(error, _ReplyTooLarge):
+                attempt.status, attempt.reason = "failed", str(error)
+            elif isinstance(error, _OwnReject):
                 attempt.status = "failed"
             elif isinstance(error, Reject):
                 attempt.status, attempt.reason = "rejected", str(error)
@@ -1414,12 +1420,12 @@ class Inbox:
         """Return what to store for a repeat of the command, if anything."""
         size, most = len(_bytes(answer)), _meta(self._db, "max_payload")
         if size > most:
-            raise _OwnReject(
+            raise _ReplyTooLarge(
                 f"the reply has {size} bytes; max_payload is {most}")
         fields = {name: value for name, value in fields.items() if value}
         if len(_bytes("".join(fields.values()))) > _MAX_REPLY_FIELDS:
-            raise _OwnReject("the reply's headers and content type exceed"
-                             f" {_MAX_REPLY_FIELDS} bytes")
+            raise _ReplyTooLarge("the reply's headers and content type exceed"
+                                 f" {_MAX_REPLY_FIELDS} bytes")
         if not fields.get("content_type", "").isascii():
             raise _OwnReject("the reply's content type must be ASCII")
         reply = _json("reply", dict(fields, id=str(uuid.uuid4())))

@@ -3,17 +3,21 @@
 #ifndef POSTBAG_SRC_REJECTION_H
 #define POSTBAG_SRC_REJECTION_H
 
+#include <string.h>
+
 #include "base/abi.h"
 #include "base/utf8.h"
 #include "postbag/postbag.h"
 
-/* A command's field `reason` holds the text for the sender.  If that is empty, the
- * next byte is set if Postbag has decided, not the handler.  The reply's status is
+/* A command's field `reason` holds the text for the sender.  The byte after its
+ * NUL is set if Postbag has decided, not the handler.  The reply's status is
  * then "failed", so the dead command stays a problem.  The flag lies within the
  * buffer, because an application's unit test may supply its own. */
 static inline int rejection_is_failure(const char *reason)
 {
-    return reason[0] == '\0' && reason[1] != 0;
+    size_t len = strlen(reason);
+
+    return len < POSTBAG_REASON_MAX && reason[len + 1] != 0;
 }
 
 static inline enum postbag_outcome rejection_set(
@@ -21,17 +25,18 @@ static inline enum postbag_outcome rejection_set(
 {
     if (cmd != NULL && POSTBAG__HAS(struct postbag_command, cmd, reason)) {
         postbag__printable(cmd->reason, POSTBAG_REASON_MAX + 1, reason);
-        if (cmd->reason[0] == '\0')
-            cmd->reason[1] = (char)is_failure;
+        size_t len = strlen(cmd->reason);
+        if (len < POSTBAG_REASON_MAX)
+            cmd->reason[len + 1] = (char)is_failure;
     }
     return POSTBAG_REJECT;
 }
 
 /* Returns the outcome for a failure that no retry can cure. */
 static inline enum postbag_outcome fail_for_good(
-    const struct postbag_command *cmd)
+    const struct postbag_command *cmd, const char *reason)
 {
-    return rejection_set(cmd, "", 1);
+    return rejection_set(cmd, reason, 1);
 }
 
 #endif

@@ -162,7 +162,16 @@ void postbag__receiver_close(struct receiver *r)
 
 /* ---- one transaction --------------------------------------------------- */
 
-/* Answers a duplicate command with the stored reply.  Putting the reply can fail,
+/* Do not answer a retained copy of a command, since nobody waits for that reply.  Do
+ * not reply on the command's own topic either, since the reply could come back as
+ * another duplicate. */
+static int awaits_reply(const struct inbox_arrival *a)
+{
+    return !a->is_retained && a->response_topic != NULL &&
+           strcmp(a->response_topic, a->topic) != 0;
+}
+
+/* Answers a command with its stored reply.  Putting the reply can fail,
  * for example if its topic is not allowed.  Such a failure is only logged, since
  * the sender can ask again.  An error is returned only if SQLite has rolled back
  * the transaction. */
@@ -170,11 +179,7 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
     int err;
 
-    /* Do not answer a retained copy of the command, since nobody waits for that
-     * reply.  Do not reply on the command's own topic either, since the reply could
-     * come back as another duplicate. */
-    if (a->is_retained || a->response_topic == NULL ||
-        strcmp(a->response_topic, a->topic) == 0)
+    if (!awaits_reply(a))
         return POSTBAG_OK;
     err = postbag__reply_again(r->writer, a);
     if (err == POSTBAG_OK)
@@ -182,8 +187,27 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
     if (!postbag__in_transaction(&r->db))
         return postbag__pass(&r->db.fault, &r->writer->db.fault);
     postbag__reply_report_unsent(&r->config,
-        "cannot queue the reply to a duplicate command", &r->writer->db.fault);
+        a->payload == NULL ? "cannot queue the reply to an oversized command"
+                           : "cannot queue the reply to a duplicate command",
+        &r->writer->db.fault);
     return POSTBAG_OK;
+}
+
+/* Rejects the oversized command that was just inserted.  Like a duplicate, it gets into
+ * a full inbox too, so its reply is sent under the same limits. */
+static int answer_oversized(struct receiver *r, const struct inbox_arrival *a)
+{
+    struct postbag_id id;
+
+    if (!r->config.reply_dead || !awaits_reply(a) ||
+        !postbag__filters_match(r->writer->reply_topics, a->response_topic))
+        return POSTBAG_OK;
+    int err = postbag_id_new(r->config.port, &id);
+    if (err != POSTBAG_OK)
+        return postbag__fail(&r->db.fault, err, "no random bytes for an id");
+    err = postbag__reply_store_dead(&r->db, postbag__last_rowid(&r->db),
+        "rejected", "{\"reason\":\"payload is larger than max_payload\"}", &id);
+    return err == POSTBAG_OK ? answer_again(r, a) : err;
 }
 
 static int store_row(struct receiver *r, const struct consumer *who,
@@ -218,6 +242,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
             return postbag__versions_note_stored(&r->db, who, a);
         }
         t->dead++;
+        if (identity->found && a->payload == NULL)
+            return answer_oversized(r, a);
         break;
     case INBOX_DUPLICATE:
         t->duplicates++;

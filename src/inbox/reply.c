@@ -330,7 +330,10 @@ enum postbag_outcome postbag_reply_text(struct postbag_writer *w,
     int err = postbag_reply(w, cmd, &m, NULL);
     if (err == POSTBAG_OK)
         return POSTBAG_DONE;
-    return reply_error_is_permanent(err) ? fail_for_good(cmd) : POSTBAG_RETRY;
+    if (err == POSTBAG_ETOOBIG)
+        return fail_for_good(cmd, "the reply is larger than max_payload");
+    return reply_error_is_permanent(err) ? fail_for_good(cmd, "")
+                                         : POSTBAG_RETRY;
 }
 
 enum postbag_outcome postbag_reject(

@@ -87,11 +87,11 @@ int postbag__reply_store_dead(struct db *db, int64_t arrival,
     if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(db,
-        "REPLACE INTO main.inbox_dead_reply SELECT arrival, processed_ms, ?4, "
-        "?2,"
+        "REPLACE INTO main.inbox_dead_reply SELECT arrival,"
+        " ifnull(processed_ms, received_ms), ?4, ?2,"
         " iif(json_valid(?3), json_extract(?3, '$.reason'), NULL) FROM "
         "main.inbox"
-        " WHERE arrival = ?1 AND state = 'dead' AND processed_ms NOT NULL",
+        " WHERE arrival = ?1 AND state = 'dead'",
         SQL_INT(arrival), SQL_TEXT(status), SQL_TEXT(headers),
         SQL_BLOB(id->b, sizeof(id->b)));
 }
@@ -200,7 +200,7 @@ static int find_dead(
         "r.reason)),"
         " reply_id FROM main.inbox JOIN main.inbox_dead_reply r USING (arrival)"
         " WHERE consumer = ?1 AND source = ?2 AND id = ?3 AND state = 'dead'"
-        " AND processed_ms = r.dead_ms",
+        " AND ifnull(processed_ms, received_ms) = r.dead_ms",
         POSTBAG__INBOX_NAME(a));
     out->message.struct_size = sizeof(out->message);
     if (found != 1)

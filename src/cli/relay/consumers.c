@@ -23,6 +23,8 @@
 #include "relay/run_lock.h"
 #include "remote.h"
 
+#define OUTPUT_IS_LOST "done, but the reply is larger than max_payload"
+
 enum { LOGGED_LINES = 8 };
 
 /* The state of a consumer that runs a program for each command.  Only that
@@ -30,6 +32,7 @@ enum { LOGGED_LINES = 8 };
 struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
+    int reply_dead; /* the option of that name */
     char **argv;
     /* Prevents two runs of the program at once.  lock.db_path and lock.db_name are
      * also the handler's only record of the database's path and name. */
@@ -238,7 +241,10 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     if (outcome != POSTBAG_REJECT)
         return outcome;
     if (r.end != PROGRAM_EXITED)
-        return fail_for_good(cmd);
+        return fail_for_good(
+            cmd, r.end == PROGRAM_OVERFLOWED
+                     ? "the reply is larger than exec_max_output"
+                     : "the attributes are too large");
     /* The program has rejected the command.  The first line of its standard
      * output is the reason that the command's sender gets.  Standard error is
      * only logged. */
@@ -269,7 +275,7 @@ static enum postbag_outcome reply(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     struct exec_handler *h = ctx;
-    const struct postbag_message m = {.struct_size = sizeof(m),
+    struct postbag_message m = {.struct_size = sizeof(m),
         .payload = h->output,
         .payload_len = h->output_len,
         .is_text = postbag_is_mqtt_text(h->output, h->output_len) != 0,
@@ -278,6 +284,13 @@ static enum postbag_outcome reply(
         .priority = h->keys->reply_priority};
     int err = postbag_reply_or_keep(w, cmd, &m);
 
+    if (err == POSTBAG_ETOOBIG && h->reply_dead) {
+        log_line(h, cmd, POSTBAG_LOG_WARNING, OUTPUT_IS_LOST);
+        m.payload_len = 0;
+        m.content_type = NULL;
+        m.headers = "{\"status\":\"failed\",\"reason\":\"" OUTPUT_IS_LOST "\"}";
+        err = postbag_reply_or_keep(w, cmd, &m);
+    }
     /* The program has already done its work.  So if its reply can never be
      * queued, the command still counts as done, and does not run again. */
     if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
@@ -349,6 +362,7 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
             h = add_handler(list, s, c->engine.db_path, name);
             if (h == NULL)
                 return cli_error(CLI_ERROR, "out of memory");
+            h->reply_dead = c->engine.reply_dead != 0;
         }
         int err = subscribe(p, s, h);
         /* The library has logged the cause. */

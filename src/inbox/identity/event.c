@@ -10,6 +10,10 @@
 #include "base/mem.h"
 #include "inbox/identity/identity.h"
 
+/* Parsing takes several times a payload's memory.  So a payload that exceeds
+ * max_payload by more than this is not parsed. */
+enum { MAX_EXCESS_BYTES = 1 << 20 };
+
 void postbag__event_clear(struct event *e)
 {
     postbag__free(e->properties);
@@ -134,8 +138,11 @@ static int copy_members(
         "  replace(replace(?1, '\\\\', '\\u005c'), '\\u0000', '\\u0001'))"
         " WHERE type NOT IN ('null', 'object', 'array')"
         " AND key NOT IN ('data', 'data_base64')"
-        " AND (key <> 'id' OR type = typeof(value) AND type <> 'real')",
-        SQL_TEXT_N(json, len));
+        " AND (key <> 'id' OR type = typeof(value) AND type <> 'real')"
+        " AND (NOT ?2 OR length(value) <= 1024 AND key IN ('id', 'source',"
+        "  'responsetopic', 'correlationdata', 'correlationdatahex'))"
+        " LIMIT iif(?2, 5, -1)",
+        SQL_TEXT_N(json, len), SQL_INT(e->is_oversized));
     for (; err == 1; err = postbag__row(&s)) {
         if (!is_property_text(&s, 0) || !is_property_text(&s, 1))
             continue;
@@ -225,12 +232,14 @@ static int may_be_structured(const struct postbag_frame *f)
 int postbag__event_read(
     struct event *e, const struct postbag_frame *f, size_t max_payload)
 {
-    int fits = max_payload == 0 || f->payload_len <= max_payload;
     int err = POSTBAG_OK;
 
     postbag__event_clear(e);
     e->frame = *f;
-    if (fits && may_be_structured(f))
+    e->is_oversized = max_payload != 0 && f->payload_len > max_payload;
+    if ((!e->is_oversized ||
+            f->payload_len - max_payload <= MAX_EXCESS_BYTES) &&
+        may_be_structured(f))
         err = read_members(e, f);
     if (f->response_topic == NULL)
         read_response_topic(&e->frame);

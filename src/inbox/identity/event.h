@@ -34,12 +34,14 @@ struct event {
     struct arena text;
     struct postbag_property *properties;
     uint8_t *correlation;
+    int is_oversized;
 };
 
 /* Free what the last read has allocated. */
 void postbag__event_clear(struct event *e);
-/* Reads the CloudEvents attributes of `f` into e->frame.  A payload of more than
- * max_payload bytes is not parsed, unless max_payload is 0. */
+/* Reads the CloudEvents attributes of `f` into e->frame.  Of a payload above
+ * max_payload, it reads at most those that a reply needs.  A max_payload of 0 is no
+ * limit. */
 POSTBAG_CHECK int postbag__event_read(
     struct event *e, const struct postbag_frame *f, size_t max_payload);
 

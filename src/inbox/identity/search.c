@@ -22,7 +22,7 @@ struct identifier {
     struct id_locations locations;
     int is_default; /* the option `identity` has its default value */
     enum no_id_policy no_id;
-    uint32_t max_payload; /* larger events are not parsed; 0: no limit */
+    uint32_t max_payload; /* see postbag__event_read */
     /* The rules for the current command, set by postbag__identifier_set_rules: a
      * cloud service's rule, and the consumer's own options. */
     const struct request_rule *rule;

@@ -178,6 +178,19 @@ class Programs(ConsumerCase):
         self.wait_for_log("done without a reply")
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
+    def test_sender_learns_that_a_command_or_its_output_is_too_large(self):
+        self.start("reply_dead = 1\n", section("a", "yes"), section(
+            "b", "head -c 70000 /dev/zero", "exec_max_output = 1M"))
+        cases = (("a", 0, "failed reason:the reply .* exec_max_output"),
+                 ("b", 0, "failed reason:done, but the reply .* max_payload"),
+                 ("a", 410000, "rejected reason:payload .* max_payload"))
+        for count, (name, size, answer) in enumerate(cases, 1):
+            self.send(name, str(count), bytes(size))
+            self.assertRegex(self.wait_for_replies(count)[-1].properties,
+                             answer)
+        self.wait_for_inbox("state", ("dead",), ("done",), ("dead",))
+        self.ok("verify", self.db)
+
     def test_hung_program_and_its_child_are_killed_at_the_timeout(self):
         hangs = self.script(
             "hangs", "trap '' TERM; sleep 600 & echo $! $$ >pids; wait")

@@ -131,9 +131,18 @@ class Handlers:
         return [headers and json.loads(headers)["reason"]
                 for headers, in self.kept("reply ->> 'headers'")]
 
-    def test_reply_has_a_reason_only_if_the_handler_rejects_with_one(self):
-        others = ("reject silently", "throw", "commit", "bad reply", "large",
-                  "long header", "odd type", "rollback", "async", "bad header")
+    def test_oversized_reply_fails_with_its_limit_as_the_reason(self):
+        self.store("large")
+        self.store("long header")
+        self.once()
+        payload, headers = map(str, self.reasons())
+        self.assertRegex(payload, r"reply has \d+ bytes; max_payload is 65536")
+        self.assertIn("exceed 32768 bytes", headers)
+        self.assertEqual(self.kept("status"), 2 * [("failed",)])
+
+    def test_reply_has_the_text_of_a_rejection_but_of_no_other_error(self):
+        others = ("reject silently", "throw", "commit", "bad reply",
+                  "odd type", "rollback", "async", "bad header")
         for payload in "reject", "{no json", *others:
             self.store(payload)
         self.store("reject", id="late", expires_ms=1, boot=OTHER_BOOT)

@@ -118,7 +118,7 @@ CASE(test_postbag_reply_text_asks_for_a_retry_only_if_the_error_is_temporary)
     text = "too long";
     ask(d, "cmd/no-reply-wanted", NULL);
     ask(d, "cmd/too-large", "res/1");
-    expect_last_reply(d, "failed", "none");
+    expect_last_reply(d, "failed", "the reply is larger than max_payload");
     text = "pong";
     ask(d, "cmd/forbidden", "elsewhere");
     ask(d, "cmd/full-outbox", "res/1");
@@ -267,6 +267,110 @@ CASE(test_rejection_stays_within_the_buffer_of_a_hand_made_command)
     assert_int_equal(postbag_reject(&cmd, "no"), POSTBAG_REJECT);
     assert_string_equal(bytes, "no");
     assert_int_equal(bytes[POSTBAG_REASON_MAX + 1], 'x');
+}
+
+/* ---- larger than max_payload ---- */
+
+#define OVERSIZED "payload is larger than max_payload"
+
+static enum postbag_outcome retries_a_large_reply(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    const struct postbag_message m = {
+        .struct_size = sizeof(m), .payload = "too long", .payload_len = 8};
+
+    (void)ctx;
+    assert_int_equal(postbag_reply(w, cmd, &m, NULL), POSTBAG_ETOOBIG);
+    return POSTBAG_RETRY;
+}
+
+CASE(test_sender_learns_that_postbag_reply_has_refused_the_size)
+{
+    d->c.max_payload = 4;
+    open_with_consumer(d, "cmd/#", retries_a_large_reply);
+    ask(d, "cmd/list", "res/1");
+    expect_last_reply(d, "failed",
+        "the reply or another message is too large; see max_payload");
+}
+
+static void send_payload(struct engine_fixture *d, const char *id,
+    const char *payload, struct postbag_frame f)
+{
+    const struct postbag_property p[] = {
+        {"id", id}, {"partitionkey", "k"}, {"keyversion", "1"}};
+
+    f.topic = "cmd/a";
+    f.payload = payload;
+    f.payload_len = strlen(payload);
+    f.properties = p;
+    f.property_count = id == NULL ? 0 : 3;
+    assert_ok(deliver_frame(d, &f));
+}
+
+static const struct postbag_frame request = {.response_topic = "res/1"};
+
+static void expect_counts(
+    struct engine_fixture *d, int dead, int answered, int sent)
+{
+    struct postbag_database counts = {0};
+
+    step_ms(d, 1000);
+    assert_ok(postbag__dead_commands_read(&d->p->engine.db, &counts));
+    assert_int_equal(counts.inbox_dead, dead);
+    assert_int_equal(counts.inbox_answered, answered);
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox"), sent);
+}
+
+CASE(test_oversized_command_and_its_repeat_get_the_same_answer)
+{
+    d->c.max_payload = 4;
+    open_with_consumer(d, "cmd/#", NULL);
+    for (int sent = 1; sent <= 2; sent++) {
+        send_payload(d, "1", "too long", request);
+        expect_counts(d, 1, 1, sent);
+        expect_last_reply(d, "rejected", OVERSIZED);
+    }
+    assert_int_equal(
+        sql_get(d->t.app, "SELECT count(DISTINCT id) FROM outbox"), 1);
+}
+
+CASE(test_oversized_structured_event_is_answered_and_not_stored)
+{
+    d->c.max_payload = 4;
+    d->c.identity = "id";
+    open_with_consumer(d, "cmd/#", NULL);
+    send_payload(d, NULL,
+        "{\"specversion\":\"1.0\",\"id\":\"1\",\"source\":\"s\","
+        "\"responsetopic\":\"res/1\",\"extra\":\"bulk\",\"data\":\"bulk\"}",
+        (struct postbag_frame){0});
+    expect_counts(d, 1, 1, 1);
+    expect_last_reply(d, "rejected", OVERSIZED);
+    assert_null(strstr(inbox(d, "headers"), "bulk"));
+}
+
+CASE(test_other_commands_that_are_dead_on_arrival_get_no_answer)
+{
+    d->c.max_payload = 4;
+    d->c.version_repeat = "refuse";
+    open_with_consumer(d, "cmd/#", NULL);
+    send_payload(d, "conflict", "ok", request);
+    send_payload(d, "conflict", "too long", request);
+    send_payload(d, "same version", "ok", request);
+    send_payload(d, NULL, "has no id", request);
+    send_payload(d, "retained", "too long",
+        (struct postbag_frame){.response_topic = "res/1", .retain = 1});
+    send_payload(d, "forbidden", "too long",
+        (struct postbag_frame){.response_topic = "elsewhere"});
+    expect_counts(d, 5, 0, 0);
+}
+
+CASE(test_oversized_command_gets_no_answer_without_reply_dead)
+{
+    d->c.max_payload = 4;
+    d->c.reply_dead = 0;
+    open_with_consumer(d, "cmd/#", NULL);
+    send_payload(d, "1", "too long", request);
+    expect_counts(d, 1, 0, 0);
 }
 
 int main(void)
