@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Tests restores of the server with a relay and workers of release 0.7.0."""
+"""Tests restores of the server with released relays and workers."""
+import contextlib
 import sys
+from pathlib import Path
 from urllib.parse import quote
 
 import release
@@ -9,6 +11,8 @@ import rig
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
 import backend  # noqa: E402
+import services  # noqa: E402
+from postbag_backend.cli.verbs import open_database  # noqa: E402
 from test_command import PROGRAM  # noqa: E402
 from test_restores_relay import Board, Case  # noqa: E402
 
@@ -119,6 +123,94 @@ class Released(Case):
         self.worker()
         self.send(1, *self.boards)
         self.assertEqual(self.losses(), {})
+
+
+class WithoutSeal(Case):
+    """Release 0.8.0 creates the tables, in SQLite."""
+
+    def setUp(self):
+        super().setUp()
+        self.place = self.empty_database()
+        self.db = self.enterContext(
+            contextlib.closing(open_database(self.place, True)))
+        self.old_program = [
+            "env", "-C", released.source("0.8.0") / "port/backend", *PROGRAM]
+        self.old = self.old_worker()
+        self.board = Board(self, "a", released.command("0.8.0"))
+        self.send(5, self.board)
+
+    def empty_database(self):
+        return str(Path("old.db").resolve())
+
+    def old_worker(self):
+        return self.worker(url=self.place, program=self.old_program)
+
+    def assert_loss_is_noticed_and_recovered(self):
+        self.worker(url=self.place)
+        self.send(1, self.board)
+        self.assertIn("a", self.losses())
+        self.recover("--wait", 0)
+        self.assert_stored()
+
+    def test_orderly_upgrade_is_no_break_and_rolls_back(self):
+        self.old.end()
+        worker = self.worker(url=self.place)
+        self.send(5, self.board)
+        self.assertEqual(self.sql("SELECT * FROM postbag_break"), [])
+        worker.end()
+        self.recover("--timeout=0.001", 6)
+        self.old_worker()
+        self.call("recover", "--wait", "--db", self.place,
+                  program=self.old_program)
+        self.assert_stored()
+
+    def lose_after_an_upgrade(self):
+        self.old.end()
+        worker = self.worker(url=self.place)
+        self.send(30, self.board)
+        worker.end()
+
+    def test_dump_with_a_running_worker_is_noticed(self):
+        self.back_up()
+        self.lose_after_an_upgrade()
+        self.restore()
+        self.assert_loss_is_noticed_and_recovered()
+
+    def test_old_dump_without_a_worker_is_noticed(self):
+        self.old.end()
+        self.back_up()
+        self.lose_after_an_upgrade()
+        self.restore()
+        self.sql("UPDATE postbag_answering SET heartbeat_ms = {now} - 601000")
+        self.assert_loss_is_noticed_and_recovered()
+
+    def test_recovery_that_080_began_finishes(self):
+        self.back_up()
+        self.lose_after_an_upgrade()
+        self.restore()
+        self.board.relay.end()
+        old = self.old_worker()
+        self.call("recover", "--timeout=0.001", "--db", self.place, code=6,
+                  program=self.old_program)
+        if self.place != self.url:  # On PostgreSQL, both share the work.
+            old.end()
+        self.worker(url=self.place)
+        self.board.start()
+        self.wait_rows("postbag_resend WHERE state = 'done'")
+        self.assert_stored()
+        self.assertEqual(self.losses(), {})
+
+
+class WithoutSealOnPostgresql(WithoutSeal):
+    def empty_database(self):
+        return backend.empty_postgresql().url()
+
+    def test_dump_that_is_loaded_beside_the_seal_is_noticed(self):
+        self.back_up()
+        self.lose_after_an_upgrade()
+        self.call("-d", self.url, "--clean", "-npublic", "dump",
+                  program=[services.find("pg_restore")])
+        self.assert_loss_is_noticed_and_recovered()
 
 
 if __name__ == "__main__":

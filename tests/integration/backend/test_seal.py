@@ -13,7 +13,7 @@ import backend
 import rig
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import schema
+from postbag_backend.store import recovery, schema
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
@@ -85,6 +85,21 @@ class Rules(Server):
                 self.assertEqual(self.sql("SELECT * FROM postbag_loss"), [])
         self.for_each_seed(test)
 
+    def resend_slowly(self, request):
+        board = self.boards[request.topic.split("/")[1]]
+        numbers, _ = board.answer(request)
+        for start in range(0, len(numbers), 4):
+            recovery.step(self.db)
+            self.assert_done_ones_are_whole()
+            board.deliver(numbers[start:start + 4], numbers[start] - 1)
+
+    def assert_done_ones_are_whole(self):
+        for name in self.sql(
+                "SELECT gateway FROM postbag_resend WHERE state = 'done'"):
+            board = self.boards[name]
+            self.assertFalse(self.missing(board) & {
+                each["id"] for _, each in board.kept.values()}, name)
+
     def test_recover_succeeds_only_with_each_kept_reading_stored_once(self):
         def test():
             self.live(self.dice.randrange(25))
@@ -95,14 +110,14 @@ class Rules(Server):
             for board in self.boards.values():
                 board.report()
             self.ask("recover")
+            for request in self.step():
+                self.resend_slowly(request)
             self.work()
             has_loss = self.sql("SELECT 1 FROM postbag_loss")
             self.call("recover", "--timeout=0.001", code=3 if has_loss else 0)
             stored = self.sql("SELECT id FROM postbag_message")
             self.assertEqual(len(stored), len(set(stored)))
-            for name, board in self.boards.items():
-                self.assertFalse(self.missing(board) & {
-                    each["id"] for _, each in board.kept.values()}, name)
+            self.assert_done_ones_are_whole()
         self.for_each_seed(test)
 
     def test_earlier_outage_with_coalescing_hides_no_loss(self):
