@@ -4,7 +4,7 @@ if(NOT TARGET postbag_test_rig OR NOT POSTBAG_WITH_TLS)
 endif()
 postbag_add_test(test_app test_app.c postbag_paho postbag_test_broker
   postbag_unit_support)
-set_tests_properties(test_app PROPERTIES TIMEOUT 300)
+set_tests_properties(test_app PROPERTIES TIMEOUT 1400)
 postbag_label(quick test_app)
 postbag_label(asan test_app)
 

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "broker.h"
@@ -90,7 +91,8 @@ CASE(test_app_sends_and_receives_over_tls)
     assert_string_equal(app->device, "gw7");
     /* The broker discards a command that arrives before the subscription.  So
        repeat the command until the handler has run. */
-    for (int i = 0; i < 5000 && handled == 0; i++) {
+    const time_t end = time(NULL) + LONG_MS / 1000;
+    while (handled == 0 && time(NULL) < end) {
         commit("cmd/a");
         assert_ok(postbag_drain(app->engine, LONG_MS));
     }

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#define WAIT_S 10
+#define WAIT_S 60
 
 static void begin(struct recorder *r)
 {

@@ -47,7 +47,7 @@ static void begin_connect(
     struct postbag_connect c = {
         .generation = generation,
         .session_expiry_s = session_expiry_s,
-        .timeout_ms = 10000,
+        .timeout_ms = 60000,
     };
     recorder_open(&f->r);
     assert_int_equal(

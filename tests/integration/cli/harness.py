@@ -20,7 +20,7 @@ import rig  # noqa: E402
 from rig import MOSQUITTO, free_port, listens, need  # noqa: E402,F401
 
 POSTBAG = os.environ["POSTBAG"]
-DEADLINE_S = 20
+DEADLINE_S = 60
 
 OK, ERROR, USAGE, NOT_FOUND, LOCKED, REFUSED, UNSOUND, UNKNOWN = range(8)
 

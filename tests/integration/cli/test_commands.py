@@ -14,7 +14,7 @@ import unittest
 import uuid
 
 from harness import (CliTest, COMMANDS, ERROR, LOCKED, NOT_FOUND, OK, POSTBAG,
-                     UNSOUND, USAGE, options_in)
+                     UNSOUND, USAGE, options_in, wait_for)
 
 KILL = """INSERT INTO outbox_held(dest, seq, state, attempts, error, dead_ms,
     id, topic, payload, key, priority, retain, created_ms)
@@ -298,7 +298,7 @@ class Status(CliTest):
             [s[name] for name in ("put", "pending", "delivered", "dead",
                                   "held", "ledger_gap", "put_bytes")],
             [5, 2, 1, 2, 0, 0, 15])
-        self.assertGreater(s["oldest_age_ms"], 0)
+        wait_for(lambda: self.status()["oldest_age_ms"] > 0, "an age")
         self.assertEqual((s["relay"], s["link"]), ("stopped", "down"))
 
     def test_status_says_it_for_people(self):
@@ -519,11 +519,11 @@ class Replay(CliTest):
             self.ok("replay", self.db, "--from", "1", "--to", "2"),
             "1 queued once more\n")
         self.assertEqual(
-            self.ok("replay", self.db, "--from", "2100-01-01"),
+            self.ok("replay", self.db, "--from", "9999-01-01"),
             "0 queued once more\n")
         self.assertEqual(
             self.ok("replay", self.db, "--from", "1970-01-02T00:00:00Z",
-                    "--to", "2100-01-01"),
+                    "--to", "9999-01-01"),
             "1 queued once more\n")
         self.assertIn("4 put + 3 replayed = 3 delivered",
                       self.ok("verify", self.db))

@@ -342,15 +342,19 @@ class Threads(Case):
         self.assert_both(1)
 
     def test_signal_handler_waits_for_the_lock_like_the_code_it_stops(self):
-        db, other = self.connect(), self.shared()
+        db, other = self.connect(timeout=rig.WAIT_S), self.shared()
         write = postbag.transaction(db)(lambda: put(db) or db.execute(INSERT))
+
+        def on_alarm(*_):
+            release = threading.Timer(0.15, other.rollback)
+            release.start()
+            self.addCleanup(release.join)
+            write()
+
         self.addCleanup(signal.signal, signal.SIGALRM,
-                        signal.signal(signal.SIGALRM, lambda *_: write()))
+                        signal.signal(signal.SIGALRM, on_alarm))
         other.execute("BEGIN IMMEDIATE")
         signal.setitimer(signal.ITIMER_REAL, 0.05)
-        release = threading.Timer(0.2, other.rollback)
-        release.start()
-        self.addCleanup(release.join)
         write()
         self.assert_both(2)
 

@@ -34,14 +34,14 @@ CASE_OF(set_up, tear_down, struct engine_fixture *d,
     d->c.run_dir = d->t.folder;
     open_engine(d);
     assert_ok(postbag_start(d->p));
-    for (int i = 0; i < 5000 && !is_hanging; i++)
+    for (int i = 0; i < HANG_MS / 2 && !is_hanging; i++)
         nap();
     put(d);
-    for (int i = 0; i < 5000 && cursor(d) == 0; i++)
+    for (int i = 0; i < HANG_MS / 2 && cursor(d) == 0; i++)
         nap();
     sent = cursor(d);
     is_released = 1;
-    assert_ok(postbag_stop(d->p, 1000));
+    assert_ok(postbag_stop(d->p, HANG_MS));
     assert_true(is_hanging);
     assert_int_equal(sent, 1);
 }

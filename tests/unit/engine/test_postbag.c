@@ -246,20 +246,22 @@ CASE(test_postbag_on_slow_runs_the_slow_part_before_the_handler)
 
 /* ---- threads ---- */
 
-/* Waits up to 10 s of real time for the cursor to reach seq. */
+/* Waits in real time for the cursor to reach seq. */
 static void wait_for_cursor(struct engine_fixture *d, int64_t seq)
 {
     const struct timespec pause = {.tv_nsec = 5000000};
 
-    for (int i = 0; i < 2000 && cursor(d) < seq; i++)
+    for (int i = 0; i < HANG_MS / 5 && cursor(d) < seq; i++)
         (void)nanosleep(&pause, NULL);
     assert_int_equal(cursor(d), seq);
 }
 
 CASE(test_relay_thread_delivers_what_a_writer_commits)
 {
-    struct postbag_writer_config wc = {
-        .struct_size = sizeof(wc), .db = d->t.app, .port = &d->port};
+    struct postbag_writer_config wc = {.struct_size = sizeof(wc),
+        .db = d->t.app,
+        .port = &d->port,
+        .begin_timeout_ms = HANG_MS};
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
     struct postbag_writer *w;
     int64_t next_us;
@@ -280,7 +282,7 @@ CASE(test_relay_thread_delivers_what_a_writer_commits)
         assert_ok(postbag_commit(w));
     }
     wait_for_cursor(d, 10);
-    assert_ok(postbag_stop(d->p, 5000));
+    assert_ok(postbag_stop(d->p, HANG_MS));
     postbag_writer_close(w);
 }
 
@@ -293,7 +295,7 @@ CASE(test_engine_starts_again_after_a_stop)
         put(d);
         assert_ok(postbag_start(d->p));
         wait_for_cursor(d, round);
-        assert_ok(postbag_stop(d->p, 5000));
+        assert_ok(postbag_stop(d->p, HANG_MS));
     }
 }
 

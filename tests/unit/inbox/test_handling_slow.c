@@ -4,10 +4,10 @@
  * any transaction (see postbag_on_slow). Whatever happens while the slow part runs,
  * the command must take effect at most once, and in order.
  */
-#include <pthread.h>
 
 #include "failing_mem.h"
 #include "inbox_child.h"
+#include "mock_sleep.h"
 
 #define CASE(name) CASE_OF(set_up_slow, tear_down, struct inbox_world *w, name)
 
@@ -494,25 +494,25 @@ CASE(test_command_whose_slow_part_crashes_is_dead_after_max_attempts)
 
 /* ---- the write lock is busy when the slow part returns ----------------- */
 
-static pthread_t owner;
+static int64_t locked_until_us;
 
-static void *let_go(void *arg)
+static void pass_and_let_go(void *arg, int us)
 {
-    /*
-     * Hold the write lock for 1.4 s. That is longer than a worker normally waits
-     * for the lock. After a slow part, it must keep waiting.
-     */
-    const struct timespec longer = {.tv_sec = 1, .tv_nsec = 400000000};
+    struct inbox_world *w = arg;
 
-    (void)nanosleep(&longer, NULL);
-    temp_db_run(&((struct inbox_world *)arg)->t, "COMMIT");
-    return NULL;
+    w->mono_us += us;
+    if (w->mono_us >= locked_until_us) {
+        locked_until_us = INT64_MAX;
+        temp_db_run(&w->t, "COMMIT");
+    }
 }
 
+/* Holds the write lock for 1.4 s, which is longer than a worker normally waits. */
 static void lock_for_long(struct inbox_world *w)
 {
     temp_db_run(&w->t, "BEGIN IMMEDIATE");
-    assert_int_equal(pthread_create(&owner, NULL, let_go, w), 0);
+    locked_until_us = w->mono_us + 1400 * 1000;
+    mock_sleep_begin(pass_and_let_go, w);
 }
 
 CASE(test_worker_waits_longer_for_the_write_lock_after_a_slow_part)
@@ -520,7 +520,7 @@ CASE(test_worker_waits_longer_for_the_write_lock_after_a_slow_part)
     slow.meanwhile = lock_for_long;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
-    assert_int_equal(pthread_join(owner, NULL), 0);
+    mock_sleep_end();
     assert_int_equal(slow.ran, 1);
     assert_int_equal(effects(w), 1);
 }

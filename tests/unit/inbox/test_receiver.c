@@ -5,8 +5,7 @@
  * committed data.
  */
 #include "inbox_world.h"
-
-#include <time.h>
+#include "mock_sleep.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 
@@ -282,26 +281,22 @@ CASE(test_command_that_matches_no_consumer_is_counted_but_not_stored)
     assert_int_equal(counts(w).unmatched, 1);
 }
 
-static int64_t real_ms(void)
+static void pass_us(void *w, int us)
 {
-    struct timespec t;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+    ((struct inbox_world *)w)->mono_us += us;
 }
 
-/*
- * The receiver waits at most 100 ms for the write lock. Its other work has no time
- * limit, so the test allows 1 s in case the machine is busy.
- */
+/* This receiver may wait 100 ms for the write lock. */
 CASE(test_command_is_refused_promptly_if_the_database_is_locked)
 {
-    int64_t began;
+    int64_t began_us = w->mono_us;
 
     temp_db_run(&w->t, "BEGIN IMMEDIATE");
-    began = real_ms();
-    assert_int_equal(deliver(w, "1", "open"), POSTBAG_EBUSY);
-    assert_true(real_ms() - began < 1000);
+    mock_sleep_begin(pass_us, w);
+    int err = deliver(w, "1", "open");
+    mock_sleep_end();
+    assert_int_equal(err, POSTBAG_EBUSY);
+    assert_in_range(w->mono_us - began_us, 1, 110 * 1000);
     temp_db_run(&w->t, "COMMIT");
     assert_int_equal(rows(w), 0);
     assert_int_equal(counts(w).nacks, 1);

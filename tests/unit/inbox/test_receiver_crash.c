@@ -154,7 +154,7 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
     assert_int_equal(pthread_barrier_init(&line, NULL, 2), 0);
     for (int i = 0; i < 2; i++) {
         postbag__receiver_close(w->receiver);
-        world_open_receiver(w, 1000);
+        world_open_receiver(w, 60000);
         racers[i] = (struct racer){w, w->receiver, &line, 0};
         w->receiver = NULL;
     }

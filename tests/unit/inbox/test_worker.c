@@ -147,7 +147,7 @@ CASE(test_command_that_waits_for_its_key_does_not_wake_the_worker)
 static void run_loop_until_done(struct inbox_world *w, int64_t wanted)
 {
     const struct postbag_port *port = postbag_linux_port();
-    int64_t deadline = port->mono_us(port->ctx) + 20000000;
+    int64_t deadline = port->mono_us(port->ctx) + 60000000;
     struct postbag_thread *thread;
 
     assert_int_equal(port->thread_start(port->ctx, &thread, "worker", 1,

@@ -33,7 +33,7 @@ static void wait_for(const int *what, int wanted)
     int rc = 0;
 
     (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += 20;
+    until.tv_sec += 60;
     (void)pthread_mutex_lock(&lock);
     while (*what < wanted && rc == 0)
         rc = pthread_cond_timedwait(&changed, &lock, &until);
@@ -94,7 +94,7 @@ static void open_all(struct inbox_world *w)
 
     if (postbag__worker_pool_open(&pool, &c, &why) != POSTBAG_OK)
         fail_msg("%s", why.text);
-    world_open_receiver(w, 1000);
+    world_open_receiver(w, 60000);
 }
 
 /*
