@@ -31,6 +31,10 @@ add_executable(postbag_example_settings examples/settings.c)
 target_link_libraries(postbag_example_settings PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
+add_executable(postbag_example_slow_command examples/slow_command.c)
+target_link_libraries(postbag_example_slow_command PRIVATE
+  postbag::paho postbag::linux postbag::postbag postbag_build)
+
 add_executable(postbag_example_mainloop examples/mainloop.c)
 target_link_libraries(postbag_example_mainloop PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)

@@ -20,8 +20,8 @@ add_compile_options(-Wall -Wextra)
 add_compile_definitions(_FILE_OFFSET_BITS=64 _TIME_BITS=64)
 
 # This part has no drivers, threads or network, so the tests run anywhere.
-add_library(logic STATIC src/commands.c src/db.c src/leak_test.c src/schema.c
-  src/sensors.c src/settings.c)
+add_library(logic STATIC src/commands.c src/db.c src/schema.c src/sensors.c
+  src/settings.c)
 target_include_directories(logic PUBLIC src)
 target_link_libraries(logic PUBLIC postbag::linux postbag::postbag)
 
@@ -38,7 +38,7 @@ if(FIRMWARE_TESTS)
     message(FATAL_ERROR "Install libcmocka-dev, or give -DFIRMWARE_TESTS=OFF")
   endif()
   enable_testing()
-  add_library(fixture OBJECT tests/fixture.c tests/mock_hardware.c)
+  add_library(fixture OBJECT tests/fixture.c)
   target_link_libraries(fixture PUBLIC logic ${CMOCKA})
   foreach(name commands schema sensors settings)
     add_executable(test_${name} tests/test_${name}.c)

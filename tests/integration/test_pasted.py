@@ -172,6 +172,30 @@ class Handlers(Case):
             self.assertEqual(self.send("settings", payload)[0], REJECTED)
             self.assertIn("not a settings document", self.said)
 
+    def check_slow_command(self, mqtt_version, *flags):
+        self.start_example("slow_command", mqtt_version)
+        for payload in '{"seconds":1,"data":1}', '\ufeff{"seconds":1}\r\n':
+            self.assertEqual(self.send("leak_test", payload, *flags),
+                             (ANSWERED, '{"lost_litres":2}'))
+        self.assertEqual(self.send("leak_test", "text", *flags)[0], REJECTED)
+        self.assertIn("seconds must be an integer from 1 to 60", self.said)
+
+    def test_slow_example_reads_its_arguments_on_mqtt_5(self):
+        self.check_slow_command("5")
+
+    def test_slow_example_reads_its_arguments_on_mqtt_311(self):
+        self.check_slow_command("3.1.1", "--structured")
+
+    def test_slow_example_handles_a_command_that_wants_no_reply(self):
+        self.start_example("slow_command")
+        self.send_one_way("leak_test", '{"seconds":1}')
+        own = self.database()
+        rig.wait_for(lambda: own.rows("SELECT * FROM leak_test") == [(1, 2)],
+                     "the result")
+
+    def test_slow_example_reconnects_on_sighup(self):
+        self.check_signals("slow_command")
+
     def check_signals(self, name):
         gateway = self.start_example(name)
         before = self.server.err().count(" as gw1 (")

@@ -100,10 +100,6 @@ class Running(Copy):
         rig.wait_for(lambda: "interval_s 1 gateway 1" in " ".join(
             self.call("settings", "gw1").split()), "the setting is confirmed")
         self.wait_message("data/reading", sensor="level", value=95)
-        self.assertIn('{"lost_litres":0.0}', self.call(
-            "send", "gw1", "leak_test", "--wait", "-m", '{"seconds":1}'))
-        self.assertIn('{"litres":1900.0,"lost_litres":0.0}', self.call(
-            "send", "gw1", "status", "--wait", "-m", "{}"))
         # Postbag answers this request without the firmware's handler.
         self.assertIn("pending", self.call("inspect", "gw1", "--wait"))
 

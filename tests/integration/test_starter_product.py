@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Tests the starter's migrations, slow command, locks and watchdog. Some tests
-run an update, which is the starter with the edits that a user would make. A
-socket of the test is a mock of systemd."""
+"""Tests the starter's migrations, locks and watchdog, and the example of a
+slow command. Some tests run an update, which is the starter with the edits
+that a user would make. A socket of the test is a mock of systemd."""
 import contextlib
 import json
 import shutil
@@ -16,10 +16,11 @@ from pathlib import Path
 import pages
 import rig
 from test_disk_full import Volume, need_mounts
-from test_pasted import LINK
+from test_pasted import BIN, LINK
 
 STARTER = Path(pages.ROOT, "boards/starter/src")
-RELEASED = Path(pages.ROOT, "tests/compat/0.7.0/starter.tar.gz")
+RELEASED = Path(pages.ROOT, "tests/compat")
+SLOW = BIN / "postbag_example_slow_command"
 # Each edit is a file, a text in it, and the code to insert before that text.
 UPDATE = (
     ("schema.c", "};\nenum { MIGRATIONS", """
@@ -29,7 +30,7 @@ UPDATE = (
         "ALTER TABLE setting ADD COLUMN note TEXT;"
         "CREATE TABLE badge(id INTEGER PRIMARY KEY);"
         "CREATE TABLE access(badge REFERENCES badge ON DELETE CASCADE);"
-        "INSERT INTO badge VALUES (1), (2), (litres(1));"
+        "INSERT INTO badge VALUES (1), (2), (20);"
         "INSERT INTO access SELECT id FROM badge;"
         "DELETE FROM badge WHERE id = 1"
         """),
@@ -48,7 +49,7 @@ UPDATE = (
             sleep(1);
         """),
     # A transfer on this bus lasts while the file `busy` exists.
-    ("hardware.c", "#include <time.h>", "#include <unistd.h>\n"),
+    ("hardware.c", "#include <pthread.h>", "#include <unistd.h>\n"),
     ("hardware.c", "double level = is_filling", """
         while (access("busy", F_OK) == 0 && write(2, "transfer\\n", 9))
             usleep(50000);
@@ -181,8 +182,9 @@ class Fallback(WithUpdate):
                           self.ask("settings", values={"level_max": limit}))
             rig.wait_for(lambda: self.db.rows("SELECT * FROM alarm"), "alarm")
 
-    def test_fallback_to_the_released_starter_and_forward_again(self):
-        shutil.unpack_archive(RELEASED, self.folder)
+    def fall_back_and_forward_again(self, version):
+        shutil.unpack_archive(RELEASED / version / "starter.tar.gz",
+                              self.folder)
         released = self.build(Path(self.folder, "boards/starter/src"))
         self.connect()
         self.use_tables(released, 70)
@@ -190,9 +192,16 @@ class Fallback(WithUpdate):
         self.db.run("INSERT INTO leak_test VALUES (1, 7)")
         self.use_tables(released, 72)
         with self.running(self.starter):
-            self.assertIn('"lost_litres":7', self.ask("status"))
+            self.assertEqual(self.ask("valve", open=False), "accepted")
+        self.assertEqual(self.db.rows("SELECT * FROM leak_test"), [(1, 7)])
         self.assertEqual(self.db.value("SELECT value FROM setting"), 72)
         self.assertEqual(self.db.value("PRAGMA user_version"), 2)
+
+    def test_fallback_to_the_starter_of_070_and_forward_again(self):
+        self.fall_back_and_forward_again("0.7.0")
+
+    def test_fallback_to_the_starter_of_080_and_forward_again(self):
+        self.fall_back_and_forward_again("0.8.0")
 
     def test_fallback_keeps_the_columns_and_the_version_of_the_update(self):
         tables = "reading", "alarm", "valve", "setting"
@@ -230,33 +239,45 @@ class Product(WithUpdate):
             self.assertEqual(self.ask("revoke"), "revoked")
         self.assertEqual(self.db.rows("SELECT badge FROM access"), [(20,)])
 
-    def test_slow_command_gets_one_true_answer(self):
+    def test_database_of_the_released_starter_opens_and_takes_an_update(self):
+        shutil.copyfile(RELEASED / "0.8.0/starter-080.db", self.db_path)
         self.connect()
         with self.running(self.starter):
-            good = self.send("leak_test", seconds=1)
-            bad = self.send("leak_test", seconds=0)
-            self.wait_answer(bad)
-            self.ask("status")
-        self.assertEqual(self.answers(good), ['{"lost_litres":0.0}'])
-        self.assertEqual(self.answers(bad), ["rejected"])
+            self.assertIn('"level_max":80', self.ask("settings", values={}))
+            self.assertEqual(self.ask("leak_test", seconds=1), "rejected")
+        self.assertEqual(self.db.value("SELECT is_open FROM valve"), 1)
+        with self.running(self.update):
+            self.assertEqual(self.ask("revoke"), "revoked")
 
-    def test_slow_command_holds_up_nothing(self):
+    def test_slow_command_gets_one_true_answer(self):
         self.connect()
-        self.start(self.starter).wait_err("subscribed")
-        slow = self.send("leak_test", seconds=60)
-        self.assertEqual(self.ask("valve", open=True), "accepted")
-        rig.wait_for(lambda: self.db.rows("SELECT * FROM alarm"), "the alarm")
-        self.systemd.wait_feeds(1)
-        self.assertEqual(self.answers(slow), [])
+        with self.running(SLOW):
+            good = self.send("leak_test", seconds=1)
+            bad = [self.send("leak_test", seconds=seconds)
+                   for seconds in (0, 61, True, "1", None)]
+            self.wait_answer(bad[-1])
+            self.ask("ping")
+        self.assertEqual(self.answers(good), ['{"lost_litres":2}'])
+        self.assertEqual(list(map(self.answers, bad)), 5 * [["rejected"]])
 
-    def test_handler_reads_the_driver_during_a_transfer(self):
+    def test_slow_command_holds_up_nothing_and_runs_again_after_a_kill(self):
+        self.connect()
+        firmware = self.start(SLOW)
+        firmware.wait_err("subscribed")
+        slow = self.send("leak_test", seconds=60)
+        firmware.wait_err("measuring")
+        self.assertEqual(self.ask("ping"), "pong")
+        self.assertEqual(self.answers(slow), [])
+        firmware.kill()
+        self.start(SLOW).wait_err("measuring")
+
+    def test_command_is_answered_during_a_transfer(self):
         busy = Path(self.folder, "busy")
         self.connect()
         with self.running(self.update) as firmware:
-            rig.wait_for(lambda: "1000" in self.ask("status"), "a level")
             busy.touch()
             firmware.wait_err("transfer")
-            self.assertIn('"litres":1000', self.ask("status"))
+            self.assertEqual(self.ask("valve", open=True), "accepted")
             busy.unlink()
 
     def test_hung_handler_stops_the_feeding_and_a_restart_recovers(self):

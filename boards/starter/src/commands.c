@@ -4,8 +4,6 @@
 #include <string.h>
 
 #include "db.h"
-#include "hardware.h"
-#include "leak_test.h"
 #include "settings.h"
 
 /* A handler's transaction can still roll back, so it must not touch hardware.
@@ -25,21 +23,6 @@ static enum postbag_outcome set_valve(struct postbag_writer *w,
     return postbag_reply_text(w, cmd, "accepted");
 }
 
-/* This handler shares a lock with a driver.  hardware.h has the rule for that. */
-static enum postbag_outcome get_status(
-    struct postbag_writer *w, const struct postbag_command *cmd)
-{
-    const char *sql = "SELECT json_object('litres', litres(?1),"
-                      " 'lost_litres', (SELECT lost_litres FROM leak_test))";
-    enum postbag_outcome outcome = POSTBAG_RETRY;
-    char *json = NULL;
-
-    if (!db_run(w, sql, DB_VALUES(DB_NUMBER(hardware_last_level())), &json))
-        outcome = postbag_reply_text(w, cmd, json);
-    sqlite3_free(json);
-    return outcome;
-}
-
 enum postbag_outcome commands_handle(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -51,11 +34,6 @@ enum postbag_outcome commands_handle(
         return set_valve(w, cmd, arguments);
     if (strcmp(cmd->name, "settings") == 0)
         return settings_handle(w, cmd, arguments);
-    if (strcmp(cmd->name, "status") == 0)
-        return get_status(w, cmd);
-    /* A slow command has its own consumer, which answers it.  This is only a copy. */
-    if (strcmp(cmd->name, LEAK_TEST) == 0)
-        return POSTBAG_DONE;
     return postbag_reject(cmd, "unknown command");
 }
 

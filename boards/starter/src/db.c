@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "db.h"
 
-#include <postbag/admin.h>
-#include <postbag/linux.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -62,30 +60,4 @@ int db_end(struct postbag_writer *w, int failed)
         quiet_until = uptime_s() + LOG_PAUSE_S;
     }
     return err;
-}
-
-static int execute(void *db, const char *sql)
-{
-    return sqlite3_exec(db, sql, NULL, NULL, NULL);
-}
-
-/* postbag_arguments() needs a writer, so this opens one in memory. */
-int db_read_arguments(
-    const struct postbag_command *cmd, const char *sql, char **result)
-{
-    struct postbag_writer_config config = {.struct_size = sizeof(config),
-        .port = postbag_linux_port(),
-        .allow_no_busy_timeout = 1};
-    struct postbag_writer *w = NULL;
-
-    *result = NULL;
-    int failed =
-        sqlite3_open(":memory:", &config.db) ||
-        postbag_admin_init_sql(0, execute, config.db, NULL) ||
-        postbag_writer_open(&w, &config, NULL) ||
-        db_run(w, sql, DB_VALUES(DB_TEXT(postbag_arguments(w, cmd))), result);
-
-    postbag_writer_close(w);
-    (void)sqlite3_close(config.db);
-    return failed;
 }

@@ -35,9 +35,4 @@ int db_put(struct postbag_writer *w, const char *device, const char *subtopic,
 /* Commits, or rolls back if `failed` is nonzero.  Logs the cause of a failure. */
 int db_end(struct postbag_writer *w, int failed);
 
-/* Like db_run(), for the slow part of a command, which has no writer.  `sql` gets
- * the command's JSON arguments as ?1, and cannot use the firmware's tables. */
-int db_read_arguments(
-    const struct postbag_command *cmd, const char *sql, char **result);
-
 #endif

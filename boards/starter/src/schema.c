@@ -23,20 +23,10 @@ static const char *const migrations[] = {
      "INTEGER);"
      "CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value INTEGER)"
      " WITHOUT ROWID"),
-    /* 2: This table has the result of the last leak test. */
+    /* 2: Only an earlier starter uses this table.  A new product can delete this. */
     "CREATE TABLE leak_test(id INTEGER PRIMARY KEY, lost_litres REAL)",
 };
 enum { MIGRATIONS = sizeof(migrations) / sizeof(migrations[0]) };
-enum { LITRES_PER_PERCENT = 20 };
-
-/* The SQL function litres(percent). */
-static void litres(sqlite3_context *call, int count, sqlite3_value **values)
-{
-    (void)count;
-    if (sqlite3_value_type(values[0]) != SQLITE_NULL)
-        sqlite3_result_double(
-            call, sqlite3_value_double(values[0]) * LITRES_PER_PERCENT);
-}
 
 static int configure(sqlite3 *db, char **error, const sqlite3_api_routines *api)
 {
@@ -44,9 +34,7 @@ static int configure(sqlite3 *db, char **error, const sqlite3_api_routines *api)
     (void)api;
     /* Add your SQL functions here.  Keep them out of tables, indexes and triggers,
      * because the previous firmware lacks them. */
-    return sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 1, (int *)NULL) ||
-           sqlite3_create_function(
-               db, "litres", 1, SQLITE_UTF8, NULL, litres, NULL, NULL);
+    return sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 1, (int *)NULL);
 }
 
 int schema_configure_connections(void)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The firmware's tables and SQL functions.  Each function returns 0 on success. */
+/* The firmware's tables.  Each function returns 0 on success. */
 #ifndef FIRMWARE_SCHEMA_H
 #define FIRMWARE_SCHEMA_H
 
 #include <postbag/postbag.h>
 
-/* Gives foreign keys and the SQL functions to every SQLite connection that this
- * process opens from now on.  Handlers have their own connections, so a PRAGMA on
- * app->db would not reach them.  Call this before you open Postbag. */
+/* Turns on foreign keys for every SQLite connection that this process opens from
+ * now on.  Handlers have their own connections, so a PRAGMA on app->db would not
+ * reach them.  Call this before you open Postbag. */
 int schema_configure_connections(void);
 
 /* Creates or updates the tables.  Call this before other threads use the writer. */

@@ -6,16 +6,10 @@
 
 #include "db.h"
 
-/* Add your settings here: the name, the range and the default. */
-#define RULES \
-    "('interval_s', 1, 86400, 60)," \
-    "('level_max', 10, 100, 90)," \
-    "('temperature_max', -40, 125, 60)"
-
 /* `held` has the stored values that are valid.  Another version of the firmware
  * may have stored others. */
 #define WITH_HELD \
-    "WITH rule(name, low, high, fallback) AS (VALUES " RULES ")," \
+    "WITH rule(name, low, high, fallback) AS (VALUES " SETTINGS_RULES ")," \
     " held AS (SELECT name, value FROM setting JOIN rule USING (name)" \
     "  WHERE value BETWEEN low AND high) "
 
@@ -55,7 +49,7 @@ int settings_get(struct postbag_writer *w, const char *name, int *value)
     int failed = db_run(w, get_sql, DB_VALUES(DB_TEXT(name)), &text);
 
     if (!failed && !text) { /* a mistake in the firmware */
-        (void)fprintf(stderr, "RULES lacks the setting %s\n", name);
+        (void)fprintf(stderr, "SETTINGS_RULES lacks the setting %s\n", name);
         return 1;
     }
     if (!failed)

@@ -53,22 +53,16 @@ const char *last_message(struct postbag_writer *w)
         w, "SELECT topic || ' ' || payload FROM outbox ORDER BY seq DESC");
 }
 
-struct postbag_command make_command(const char *name, const char *payload)
+enum postbag_outcome command(
+    struct postbag_writer *w, const char *name, const char *payload)
 {
-    return (struct postbag_command){
-        .struct_size = sizeof(struct postbag_command),
+    const struct postbag_command cmd = {.struct_size = sizeof(cmd),
         .id = "1",
         .id_len = 1,
         .name = name,
         .payload = payload,
         .payload_len = strlen(payload),
         .response_topic = "gw/gw1/res/test"};
-}
-
-enum postbag_outcome command(
-    struct postbag_writer *w, const char *name, const char *payload)
-{
-    const struct postbag_command cmd = make_command(name, payload);
 
     assert_int_equal(postbag_begin(w), 0);
     enum postbag_outcome outcome = commands_handle(NULL, &cmd, w);

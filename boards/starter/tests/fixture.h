@@ -24,10 +24,8 @@ const char *query(struct postbag_writer *w, const char *sql);
 /* Returns the newest message or reply as "TOPIC PAYLOAD", or "". */
 const char *last_message(struct postbag_writer *w);
 
-/* Returns a command whose reply goes to gw/gw1/res/test. */
-struct postbag_command make_command(const char *name, const char *payload);
-
-/* Handles such a command as Postbag does: it commits only after POSTBAG_DONE. */
+/* Handles a command as Postbag does: it commits only after POSTBAG_DONE.  The reply
+ * goes to gw/gw1/res/test. */
 enum postbag_outcome command(
     struct postbag_writer *w, const char *name, const char *payload);
 
