@@ -102,6 +102,11 @@ int postbag__config_u32(
     return take_u32(find(name), value, why);
 }
 
+uint32_t postbag__config_number(const char *name)
+{
+    return find(name)->def;
+}
+
 const char *postbag__config_default(const char *name)
 {
     return after_name(find(name));
@@ -153,6 +158,9 @@ int postbag__config_copy(struct postbag_config *out,
     *out = raw;
     out->db_path = NULL;
     err = take_options(out, why);
+    /* These stay 0 if unset, so that another relay's value can apply. */
+    out->inbox_done_max_rows = raw.inbox_done_max_rows;
+    out->inbox_dead_max_rows = raw.inbox_dead_max_rows;
     if (err == POSTBAG_OK)
         err = check_texts(out, why);
     if (err != POSTBAG_OK)

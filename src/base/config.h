@@ -25,5 +25,7 @@ static inline uint32_t max_attempts_of(uint32_t option)
 }
 /* Returns the default of the text option `name`.  `name` must be a known option. */
 const char *postbag__config_default(const char *name);
+/* The same for a numeric option. */
+uint32_t postbag__config_number(const char *name);
 
 #endif

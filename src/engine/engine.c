@@ -118,6 +118,7 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
         .shared = &e->shared,
         .log = &e->log,
         .lease = &e->lease,
+        .retention = &e->retention,
         .link = &e->out.link,
         .name_mismatch = e->outbound.name.mismatch,
         .profile = e->settings.profile};
@@ -146,13 +147,6 @@ static int open_background_jobs(struct engine *e)
 {
     const struct postbag_config *c = e->ctx.config;
     const char *path = postbag__db_path(&e->db);
-    struct housekeeper_options house = {
-        .checkpoint_frames = c->checkpoint_frames,
-        .keep_s = c->keep_s,
-        .keep_rows = c->keep_rows,
-        .inbox = {postbag__settings_inbox_keep_s(c), c->inbox_done_max_rows,
-            c->inbox_dead_max_rows},
-    };
     struct detach_options detach = {
         .after_s = c->detach_after_s, .after_bytes = c->detach_after_bytes};
     int err = postbag__lease_open(
@@ -163,7 +157,7 @@ static int open_background_jobs(struct engine *e)
     postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
     if (err == POSTBAG_OK)
         err = postbag__housekeeper_open(
-            &e->housekeeper, &e->db, &e->shared, &e->log, &house);
+            &e->housekeeper, &e->db, &e->shared, &e->log, &e->retention);
     if (err == POSTBAG_OK)
         err = postbag__alarm_init(&e->alarm, &e->db, c);
     if (err != POSTBAG_OK)
@@ -203,6 +197,7 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     e->log = (struct log){config->log, config->log_ctx};
     e->ctx = (struct engine_context){
         config, config->port, &e->log, &e->shared, &e->db, &e->lease};
+    e->retention = (struct retention){.config = config, .lease = &e->lease};
     e->storage.ctx = e->losses.ctx = &e->ctx;
     e->repair = (struct repair){.ctx = &e->ctx,
         .settings = &e->settings,
@@ -354,8 +349,10 @@ static void lose_lease(struct engine *e, int64_t now_us)
  * connect. */
 static int start_serving(struct engine *e, int64_t now_us)
 {
-    int err = postbag__sender_load(&e->sender);
+    int err = postbag__retention_begin(&e->retention);
 
+    if (err == POSTBAG_OK)
+        err = postbag__sender_load(&e->sender);
     if (err == POSTBAG_OK)
         err = postbag__repair_read_damage(&e->repair);
     if (err != POSTBAG_OK) {
@@ -472,6 +469,7 @@ static int serve(struct engine *e, int64_t now_us)
     postbag__flow_cork(&e->sender.flow, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
         return postbag__worst(&worst);
+    postbag__worst_note(&worst, postbag__retention_step(&e->retention, now_us));
     if (e->is_awaited)
         postbag__sender_hurry(&e->sender);
     if (!e->is_draining)

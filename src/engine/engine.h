@@ -41,6 +41,7 @@ struct engine {
     struct lease lease;
 
     struct settings settings;
+    struct retention retention;
     struct connection out, in;
     struct sender sender;
     struct outbound outbound;

@@ -18,18 +18,6 @@
 #include "schema/meta_keys.h"
 #include "schema/schema.h"
 
-enum { WEEK_S = 7 * 86400 };
-
-/* Returns inbox_keep_s or its default.  The default grows with session_expiry_s,
- * and so may be a very long time.  That is safe, because inbox_done_max_rows still
- * limits the space that done commands take. */
-uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c)
-{
-    if (c->inbox_keep_s != 0)
-        return c->inbox_keep_s;
-    return c->session_expiry_s > WEEK_S ? c->session_expiry_s : WEEK_S;
-}
-
 /* ---- checking ---- */
 
 static int check_dest(const struct engine_context *ctx)
@@ -57,8 +45,8 @@ static int check_inbox(
     int err = postbag__identity_check_options(
         c->identity, c->no_identity, &ctx->db->fault);
 
-    if ((c->inbound != NULL || c->single_connection) &&
-        postbag__settings_inbox_keep_s(c) < c->session_expiry_s)
+    if ((c->inbound != NULL || c->single_connection) && c->inbox_keep_s != 0 &&
+        c->inbox_keep_s < c->session_expiry_s)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "inbox_keep_s (%lu) is less than session_expiry_s (%lu): a command"
             " that is redelivered after a longer outage is handled twice",

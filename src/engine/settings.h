@@ -24,10 +24,6 @@ struct settings {
     int is_single;        /* config.transport also receives commands */
 };
 
-/* Returns the option inbox_keep_s.  If that is 0, returns session_expiry_s, but at
- * least a week. */
-uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c);
-
 /* Checks the options for errors that their numeric ranges cannot catch.  It does
  * not touch storage. */
 POSTBAG_CHECK int postbag__settings_check(

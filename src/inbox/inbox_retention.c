@@ -276,9 +276,9 @@ static void log_forgotten(struct inbox_retention *r)
         "there are %lld done commands more than inbox_done_max_rows (%lu): the"
         " oldest are deleted after as little as %lld s instead of inbox_keep_s"
         " (%lu), and would run again if redelivered",
-        (long long)excess, (unsigned long)r->options.done_max_rows,
+        (long long)excess, (unsigned long)r->retention->all[KEEP_DONE_ROWS],
         (long long)(r->sweep.youngest_ms / 1000),
-        (unsigned long)r->options.keep_s);
+        (unsigned long)r->retention->all[KEEP_INBOX_S]);
 }
 
 static void log_discarded(struct inbox_retention *r, int64_t now_us)
@@ -289,7 +289,8 @@ static void log_discarded(struct inbox_retention *r, int64_t now_us)
     postbag__log(r->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "%lld dead commands were discarded: there are more than"
         " inbox_dead_max_rows (%lu)",
-        (long long)r->discarded, (unsigned long)r->options.dead_max_rows);
+        (long long)r->discarded,
+        (unsigned long)r->retention->all[KEEP_DEAD_ROWS]);
     r->discarded = 0;
 }
 
@@ -311,18 +312,22 @@ static void schedule(
 
 static int run_batch(struct inbox_retention *r, int64_t now_us)
 {
-    struct inbox_purge p = {.keep_ms = (int64_t)r->options.keep_s * 1000,
-        .done_max_rows = r->options.done_max_rows,
-        .dead_max_rows = r->options.dead_max_rows,
-        .rows = BATCH_ROWS};
+    const int64_t *keep = r->retention->all;
     int64_t deleted = 0;
     int64_t discarded = 0;
     int more = 0;
-    int err = postbag__turn_take(r->db, r->shared, TURN_GATE_MS, 0);
+    int err = postbag__retention_read(r->retention);
 
+    if (err == POSTBAG_OK)
+        err = postbag__turn_take(r->db, r->shared, TURN_GATE_MS, 0);
     if (err != POSTBAG_OK)
         return err;
-    p.now = postbag__moment_now(r->shared->port, r->boot);
+    const struct inbox_purge p = {
+        .now = postbag__moment_now(r->shared->port, r->boot),
+        .keep_ms = keep[KEEP_INBOX_S] * 1000,
+        .done_max_rows = keep[KEEP_DONE_ROWS],
+        .dead_max_rows = keep[KEEP_DEAD_ROWS],
+        .rows = BATCH_ROWS};
     err = postbag__inbox_purge(r->db, &r->sweep, &p, &deleted, &more);
     if (err == POSTBAG_OK)
         err = cap_dead_if_needed(r, &p, &discarded);

@@ -14,13 +14,10 @@
 #include "base/moment.h"
 #include "base/shared.h"
 #include "db/db.h"
+#include "outbox/retention.h"
 
 /* The newest INBOX_KEEP_NEWEST commands are kept, however old they are. */
 enum { INBOX_KEEP_NEWEST = 1000 };
-
-struct inbox_retention_options {
-    uint32_t keep_s, done_max_rows, dead_max_rows;
-};
 
 /* The progress of a sweep over the done rows.  Start with all zeros. */
 struct inbox_sweep {
@@ -34,14 +31,14 @@ struct inbox_sweep {
     int64_t youngest_ms; /* the age of the youngest of those rows */
 };
 
-/* The caller sets the first five fields (`db` to `options`), and zeroes the
+/* The caller sets the first five fields (`db` to `retention`), and zeroes the
  * rest. */
 struct inbox_retention {
     struct db *db;
     struct shared *shared;
     const struct log *log;
     const uint8_t *boot;
-    struct inbox_retention_options options;
+    struct retention *retention;
     int64_t next_us; /* the earliest time for the next batch */
     /* Set if a batch is needed, because the database has changed or a limit is
      * exceeded. */

@@ -40,15 +40,16 @@ static int delete_result(const struct inbox_retention *with, int64_t arrival)
 int postbag__yield_result(
     struct inbox_yield *y, const struct inbox_retention *with)
 {
+    int err = postbag__retention_read(with->retention);
     const struct inbox_purge p = {
         .now = postbag__moment_now(with->shared->port, with->boot),
-        .keep_ms = (int64_t)with->options.keep_s * 1000,
+        .keep_ms = with->retention->all[KEEP_INBOX_S] * 1000,
         .rows = SWEEP_ROWS};
     struct sweep *s = &y->results;
     int64_t first = 0;
 
-    if (p.now.mono_ms * 1000 < s->next_us)
-        return 0;
+    if (err != POSTBAG_OK || p.now.mono_ms * 1000 < s->next_us)
+        return err;
     int found = SQL_FIND(with->db,
         "SELECT arrival FROM main.inbox WHERE arrival > ?1 ORDER BY 1",
         SQL_INT(s->after), SQL_TO(&first));
@@ -61,7 +62,7 @@ int postbag__yield_result(
      * next call continues after `last`. */
     int64_t last = first - 1 + p.rows;
     found = postbag__inbox_find_result(with->db, &p, first - 1, &last);
-    int err = found == 1 ? delete_result(with, last) : found;
+    err = found == 1 ? delete_result(with, last) : found;
     if (err != POSTBAG_OK)
         return err;
     s->after = last;

@@ -38,28 +38,26 @@ enum {
 };
 
 int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
-    struct shared *shared, const struct log *log,
-    const struct housekeeper_options *options)
+    struct shared *shared, const struct log *log, struct retention *retention)
 {
     size_t size = strlen(postbag__db_path(db)) + sizeof("-housekeeper");
     int err;
 
     *h = (struct housekeeper){.db = db,
         .shared = shared,
-        .checkpoint_frames = options->checkpoint_frames,
+        .checkpoint_frames = retention->config->checkpoint_frames,
         .lock_path = postbag__alloc(size),
         .purger = {.db = db,
             .shared = shared,
             .log = log,
             .boot = h->boot,
             .space = &h->space,
-            .keep_s = options->keep_s,
-            .keep_rows = options->keep_rows},
+            .retention = retention},
         .inbox = {.db = db,
             .shared = shared,
             .log = log,
             .boot = h->boot,
-            .options = options->inbox}};
+            .retention = retention}};
     if (h->lock_path == NULL)
         return postbag__fail(&db->fault, POSTBAG_ENOMEM, "no memory");
     (void)snprintf(h->lock_path, size, "%s-housekeeper", postbag__db_path(db));
@@ -71,7 +69,7 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     if (err == POSTBAG_OK)
         err = postbag__checkpointer_open(&h->checkpointer, db, shared);
     postbag__wal_file_init(
-        &h->wal, &h->checkpointer, &h->space, options->checkpoint_frames);
+        &h->wal, &h->checkpointer, &h->space, h->checkpoint_frames);
     return err;
 }
 

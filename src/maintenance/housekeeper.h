@@ -18,11 +18,6 @@
 #include "maintenance/purger.h"
 #include "maintenance/wal_file.h"
 
-struct housekeeper_options {
-    uint32_t checkpoint_frames, keep_s, keep_rows;
-    struct inbox_retention_options inbox;
-};
-
 /* The jobs, in the order in which a step runs them. */
 enum housekeeper_job {
     JOB_MEASURE,
@@ -85,7 +80,7 @@ struct housekeeper {
 
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     struct db *db, struct shared *shared, const struct log *log,
-    const struct housekeeper_options *options);
+    struct retention *retention);
 /* Call this at a clean stop.  It prepares a small disk for the time when no relay
  * runs:
  * - Another program's checkpoint could release the space that is reserved inside

@@ -83,7 +83,8 @@ static void watch_room(struct purger *p, int64_t now_us)
     const struct room *room = &p->space->room;
 
     p->most_room = greater(p->most_room, room->bytes);
-    if (p->keep_rows != 0 && room->bytes >= 0 && room->disk_size_bytes > 0 &&
+    if (p->retention->all[KEEP_ROWS] != 0 && room->bytes >= 0 &&
+        room->disk_size_bytes > 0 &&
         p->most_room - room->bytes > room->disk_size_bytes / DISK_PARTS) {
         p->most_room = room->bytes;
         p->due_us = now_us;
@@ -93,6 +94,7 @@ static void watch_room(struct purger *p, int64_t now_us)
 static void plan_next(struct purger *p, int64_t now_us)
 {
     const struct purge *done = &p->purge;
+    const int64_t *keep = p->retention->all;
 
     if (done->more) {
         p->rows = p->rows > done->max_rows ? p->rows - done->max_rows : 0;
@@ -107,10 +109,10 @@ static void plan_next(struct purger *p, int64_t now_us)
     p->most_rows = PURGE_ROWS;
     /* Rows can also become deletable without a new delivery, when keep_s passes
        or a receipt arrives.  So look again after a while. */
-    p->due_us = p->keep_s != 0 || done->awaits_receipts ? now_us + AGEING_US
-                                                        : INT64_MAX;
+    p->due_us = keep[KEEP_S] != 0 || done->awaits_receipts ? now_us + AGEING_US
+                                                           : INT64_MAX;
     /* Only a step that finds nothing else checks the limit on kept rows. */
-    if (p->keep_rows != 0 && done->deleted > 0)
+    if (keep[KEEP_ROWS] != 0 && done->deleted > 0)
         p->due_us = now_us + BETWEEN_US;
 }
 
@@ -169,15 +171,19 @@ static int purge_early(struct purger *p, int64_t now_us, struct purge *next)
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;
-    int err;
+    const int64_t *keep = p->retention->all;
+    int err = postbag__retention_read(p->retention);
 
+    if (err != POSTBAG_OK)
+        return err;
     next.max_rows = rows < p->most_rows ? rows : p->most_rows;
     next.takes_newest = p->space->level != SPACE_AMPLE;
-    next.keep_ms = (int64_t)p->keep_s * 1000;
-    next.keep_rows = p->keep_rows;
+    next.keep_ms = keep[KEEP_S] * 1000;
+    next.keeps_for_others = p->retention->own[KEEP_S] == 0;
+    next.keep_rows = keep[KEEP_ROWS];
     next.is_early = 0;
     err = commit_step(p, now_us, &next);
-    if (err == POSTBAG_OK && next.deleted == 0 && (p->keep_s || p->keep_rows))
+    if (err == POSTBAG_OK && next.deleted == 0 && keeps_messages(keep))
         err = purge_early(p, now_us, &next);
     if (err == POSTBAG_OK)
         p->purge = next;

@@ -15,6 +15,7 @@
 #include "disk/disk.h"
 #include "maintenance/purge_pace.h"
 #include "outbox/purge_store.h"
+#include "outbox/retention.h"
 
 struct purger {
     /* The owner sets this first group of fields, and zeroes all the others. */
@@ -23,7 +24,7 @@ struct purger {
     const struct log *log;
     const uint8_t *boot;
     const struct disk_space *space;
-    uint32_t keep_s, keep_rows;
+    struct retention *retention;
 
     int has_totals;
     /* The rows and bytes that all relays have settled, as last read from the

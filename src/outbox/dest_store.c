@@ -13,6 +13,7 @@
 #include "outbox/discard_store.h"
 #include "outbox/discarded_store.h"
 #include "outbox/profile_store.h"
+#include "outbox/retention.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
@@ -114,6 +115,8 @@ static int delete_rows(struct db *db, const char *name)
     if (err == POSTBAG_OK)
         err = SQL_RUN(db, RECEIPT_FORGET_META, SQL_TEXT(name));
     if (err == POSTBAG_OK)
+        err = postbag__retention_forget(db, name);
+    if (err == POSTBAG_OK)
         err = SQL_RUN(
             db, "DELETE FROM outbox_dest WHERE name = ?1", SQL_TEXT(name));
     return err;
@@ -145,7 +148,11 @@ int postbag__dest_add(struct db *db, const char *name, enum postbag_from from)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__schema_find_dest(db, name);
-    if (err == POSTBAG_ENOTFOUND)
+    if (err != POSTBAG_ENOTFOUND)
+        return postbag__db_end(db, err);
+    /* An older release may have removed this name and left its options. */
+    err = postbag__retention_forget(db, name);
+    if (err == POSTBAG_OK)
         err = from == POSTBAG_FROM_OLDEST ? postbag__schema_add_dest(db, name)
                                           : add_from_now(db, name);
     return postbag__db_end(db, err);

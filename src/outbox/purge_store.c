@@ -43,7 +43,8 @@ static int find_end(struct db *db, int64_t *end)
 
 /*
  * Finds the highest seq of the lane that every destination settled at least keep_ms
- * ago.
+ * ago.  A destination without recorded times is left out, because its relay keeps
+ * nothing.
  *
  * outbox_acks records when rows were settled.  Its entries are in order of age, so
  * only the oldest few are read.  An entry is old enough in these cases:
@@ -62,13 +63,15 @@ static int find_expired(struct db *db, const struct purge *p, int lane,
         "     WHERE a.dest = d.name AND a.lane = ?1 AND a.upto > ?2"
         "     ORDER BY a.upto LIMIT ?3)"
         "   WHERE iif(boot IS ?4, ?5 - mono_ms >= ?6,"
-        "    ?5 >= ?6 OR at_ms BETWEEN ?7 AND ?8 - ?6)), 0)))), 0)"
+        "    ?5 >= ?6 OR at_ms BETWEEN ?7 AND ?8 - ?6)), 0)))),"
+        " iif(?9, 1 << 62, (SELECT min(first_seq) - 1 FROM outbox_dest)))"
         " FROM outbox_dest d LEFT JOIN outbox_cursor c"
-        "  ON c.dest = d.name AND c.lane = ?1",
+        "  ON c.dest = d.name AND c.lane = ?1 WHERE EXISTS (SELECT 1"
+        "  FROM outbox_acks WHERE dest = d.name AND lane = ?1 AND upto > ?2)",
         SQL_INT(lane), SQL_INT(p->from[lane]), SQL_INT(ENTRIES),
         SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
         SQL_INT(p->keep_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS),
-        SQL_INT(now->wall_ms), SQL_TO(limit));
+        SQL_INT(now->wall_ms), SQL_INT(p->keeps_for_others), SQL_TO(limit));
 }
 
 /* Finds the seq up to which every destination has settled the lane. */

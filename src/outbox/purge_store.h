@@ -23,6 +23,9 @@ struct purge {
      * A row is kept for this long after it was settled (outbox_acks records when).
      * 0 means no delay. */
     int64_t keep_ms;
+    /* Set if keep_ms is another destination's option.  A lane for which no relay
+     * records times is then not kept. */
+    int keeps_for_others;
     /* The newest settled rows are kept too.  For example, if keep_rows is 100 and
      * a lane is settled up to seq 500, its rows above seq 400 stay.  0 keeps none. */
     int64_t keep_rows;

@@ -12,6 +12,7 @@
 #include "outbox/dest.h"
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
+#include "outbox/retention.h"
 #include "outbox/row.h"
 #include "outbox/wire_form.h"
 
@@ -21,6 +22,7 @@ struct sender_context {
     const struct postbag_port *port;
     const struct log *log;
     struct lease *lease;
+    const struct retention *retention;
     struct link *link;
     /* Says why the device's name may be wrong; normally empty or NULL.  When the
      * broker refuses a message, the log line normally advises checking the broker's

@@ -203,7 +203,7 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
 {
     struct sender_context *ctx = c->ctx;
     const struct lane *l = &c->lanes[lane];
-    int keeps_rows = ctx->config->keep_s != 0 || ctx->config->keep_rows != 0;
+    int keeps_rows = keeps_messages(ctx->retention->own);
     struct moment now;
     int err =
         postbag__outbox_save(&ctx->dest, lane, l, reservation(c, lane, wanted));

@@ -117,7 +117,7 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     if (err == POSTBAG_OK)
         err = postbag__held_row_overhead(
             &ctx->dest, room->page_size, &share.row_overhead);
-    if (err == POSTBAG_OK && (ctx->config->keep_s || ctx->config->keep_rows))
+    if (err == POSTBAG_OK && keeps_messages(ctx->retention->all))
         err = postbag__purge_kept_bytes(ctx->dest.db, &kept);
     if (err != POSTBAG_OK)
         return err;

@@ -168,6 +168,12 @@ static void set_number(
             o->unit[0] == '\0' ? "" : " ", o->unit, hint);
         return;
     }
+    const char *m = strchr(text, 'M');
+    if ((kind == QUANTITY_SECONDS || kind == QUANTITY_MS) && m != NULL &&
+        !isalpha((unsigned char)m[1]))
+        warn(r, o->name,
+            "has the unit M, which means minutes; write months as days, such "
+            "as 180d");
     *(uint32_t *)current_field(r, o) = (uint32_t)n;
 }
 

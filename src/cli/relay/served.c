@@ -470,6 +470,7 @@ static int start_engine(struct served *d)
         return code;
     served_share_disk(d, d->neighbors);
     postbag__engine_shared(d->postbag)->is_run_once = d->args->once != 0;
+    d->postbag->engine.retention.has_no_file = d->args->config == NULL;
     config_warn_of_programs(c, d->name);
     production_warn_of_replies(c);
     code = consumers_subscribe(&d->handlers, d->postbag, c, d->name);

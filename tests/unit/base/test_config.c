@@ -62,7 +62,11 @@ PLAIN_CASE(test_option_that_is_zero_gets_its_default)
 
     assert_ok(postbag__config_copy(&c, &from, NULL));
     for (size_t i = 0; i < COUNT(options); i++) {
-        if (options[i].kind == U32)
+        /* outbox/retention.c applies these two defaults. */
+        if (number_of(&c, &options[i]) == &c.inbox_done_max_rows ||
+            number_of(&c, &options[i]) == &c.inbox_dead_max_rows)
+            assert_int_equal(*number_of(&c, &options[i]), 0);
+        else if (options[i].kind == U32)
             assert_int_equal(*number_of(&c, &options[i]), options[i].number);
         else
             assert_string_equal(*text_of(&c, &options[i]), options[i].text);
