@@ -34,11 +34,13 @@ set_tests_properties(cli_commands cli_forward_kill cli_forward_rules
 # This test needs much CPU time in the relay's thread, which has a low priority.
 # Beside other busy tests, that thread runs over ten times slower.
 set_tests_properties(cli_many_dead PROPERTIES RUN_SERIAL ON)
+set_tests_properties(cli_kept_room PROPERTIES TIMEOUT 1800)
 postbag_label(quick cli_commands)
 postbag_label(asan cli_config cli_status)
 postbag_label(threads cli_forward_reload cli_forward_settings)
 postbag_label(prove cli_relay_several cli_relay_locked cli_no_quiet_loss
-  cli_refused_topics cli_service_disk cli_many_dead cli_backup cli_completion)
+  cli_refused_topics cli_service_disk cli_many_dead cli_backup cli_completion
+  cli_kept_room)
 
 # The packages link the command to a shared libpostbag, and to its own copy of the
 # internal functions.  Their static variables then exist twice.

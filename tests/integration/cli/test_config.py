@@ -33,6 +33,14 @@ class Config(CliTest):
                 ("DB and --uri", (self.db,))):
             self.refused(USAGE, words, "relay", "--check", *args)
 
+    def test_capital_m_in_a_duration_gets_a_warning(self):
+        for line, warns in (("keep_s = 6M", True), ("keep_s = 6 MIN", False),
+                            ("keep_s = 6m", False), ("max_bytes = 6M", False)):
+            path = self.write("relay.ini", GOOD.format(db=f"{self.db}\n{line}"))
+            result = self.run_cli("relay", "--check", "--config", path)
+            self.assertEqual(result.returncode, 0)
+            self.assertEqual("means minutes" in result.err, warns, line)
+
     def test_config_unknown_keys_and_sections_are_named(self):
         self.refuses(':2: there is no key "windov" in [postbag]',
                      "[postbag]\nwindov = 3\n")
