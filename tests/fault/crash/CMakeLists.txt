@@ -52,6 +52,8 @@ if(NOT POSTBAG_SANITIZE)
   set_tests_properties(crash_syscalls PROPERTIES TIMEOUT 1200 COST 100)
 endif()
 postbag_add_process_test(crash_fs_cut ${CMAKE_CURRENT_SOURCE_DIR}/test_fs_cut.py)
+postbag_add_process_test(crash_fs_cut_board
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_board_cuts.py)
 set(deaths Kills)
 # A sanitizer would see the same code once more.
 if(NOT POSTBAG_SANITIZE)
@@ -66,4 +68,4 @@ set_tests_properties(crash_fs_cut PROPERTIES TIMEOUT 900)
 set_tests_properties(crash_kill PROPERTIES TIMEOUT 600 COST 100)
 
 postbag_label(quick crash_kill)
-postbag_label(prove crash_syscalls crash_sigkill_relay)
+postbag_label(prove crash_syscalls crash_sigkill_relay crash_fs_cut_board)
