@@ -7,6 +7,7 @@
 #include "base/config.h"
 #include "base/lesser.h"
 #include "db/db.h"
+#include "outbox/detach_store.h"
 
 enum { WEEK_S = 7 * 86400, RETRY_US = 60 * 1000 * 1000 };
 
@@ -39,6 +40,22 @@ static int is_below_default(const int64_t *values, int option)
     return values[option] != 0 && values[option] < default_of(values, option);
 }
 
+/* Right after an upgrade, a destination has no row.  But delivery times for more
+ * messages than a purge leaves show that it keeps them, unless a detach may have
+ * written those times.  Until its service starts, assume the week of `postbag setup`. */
+static int guess_keep_s(const struct dest *d, int64_t *out)
+{
+    struct detach_options detach = {0};
+    int err = postbag__detach_store_tighten(d, &detach);
+
+    if (err != POSTBAG_OK || detach.after_s != 0 || detach.after_bytes != 0)
+        return err;
+    return SQL_FIND(d->db,
+        "SELECT ?2 FROM outbox_acks WHERE dest = ?1"
+        " AND upto > (SELECT min(seq) + 255 FROM outbox)",
+        SQL_TEXT(d->name), SQL_INT(WEEK_S), SQL_TO(out));
+}
+
 /* Reads a destination's row.  `epoch` is that of the destination's last relay. */
 static int read_row(
     struct db *db, const char *dest, int64_t epoch, struct stored *out)
@@ -52,17 +69,8 @@ static int read_row(
             SQL_TEXT(dest), SQL_TO(v), SQL_TO(v + 1), SQL_TO(v + 2),
             SQL_TO(v + 3), SQL_TO(v + 4), SQL_TO(v + 5),
             SQL_TO(&out->receipt_inherit), SQL_TO(&out->epoch));
-    /* Right after an upgrade there is no row.  But delivery times for more rows than a
-     * purge leaves show that messages are kept, unless a detach wrote them.  Until the
-     * service starts, assume the week that `postbag setup` writes. */
     if (found == 0 || found == POSTBAG_ECORRUPT)
-        found = SQL_FIND(db,
-            "SELECT ?2 FROM outbox_acks WHERE dest = ?1 AND lane IN (0, 1, 2, "
-            "3)"
-            " AND upto > (SELECT min(seq) + 255 FROM outbox) AND NOT EXISTS"
-            " (SELECT 1 FROM outbox_lost WHERE dest = ?1 AND reason = "
-            "'detached')",
-            SQL_TEXT(dest), SQL_INT(WEEK_S), SQL_TO(&v[KEEP_S]));
+        found = guess_keep_s(&(struct dest){db, dest}, &v[KEEP_S]);
     for (int i = 0; i < KEEP_OPTIONS; i++)
         if (v[i] < 0 || v[i] > UINT32_MAX ||
             (out->epoch < epoch && is_below_default(v, i)))
