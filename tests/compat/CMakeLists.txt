@@ -83,7 +83,7 @@ if(NOT POSTBAG_SANITIZE)
 endif()
 
 # These build releases, which takes too long for CI.
-foreach(name rollback upgrade)
+foreach(name retention rollback upgrade)
   compat_test(${name})
   postbag_label(prove compat_${name})
 endforeach()
