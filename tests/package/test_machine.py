@@ -110,7 +110,7 @@ class Commands(unittest.TestCase):
                          "OFF")
 
     def test_broker_runs_outside_the_path_that_apparmor_confines(self):
-        self.mock("bin/mosquitto", '[ "$1" = -h ] &&'
+        self.mock("bin/mosquitto", 'echo terminating >&2; [ "$1" = -h ] &&'
                   ' echo mosquitto version 2.1.2 || echo "ran $0"; exit 3')
         self.assert_both_say(f"ran {self.root}/build/broker/mosquitto")
 

@@ -57,7 +57,7 @@ use_copy_of_mosquitto() {
     local original copy=$1/build/broker/mosquitto
     original=$(command -v mosquitto) || return 0
     mkdir -p "${copy%/*}"
-    if cp "$original" "$copy.$$" && [[ $("$copy.$$" -h 2>&1) = "mosquitto version"* ]]; then
+    if cp "$original" "$copy.$$" && [[ $("$copy.$$" -h 2>/dev/null) = "mosquitto version"* ]]; then
         mv -f "$copy.$$" "$copy"
         PATH=${copy%/*}:$PATH
     else
