@@ -14,6 +14,8 @@ def handle(db, message):
     kind = message.topic.split("/")[2]
     db.execute("INSERT INTO arrival VALUES (%s, %s, %s)",
                (message.gateway, kind, float(message.payload)))
+    if kind == "stall":
+        time.sleep(float(message.payload))
     if kind == "data":
         now = time.monotonic()
         due = max(due, now - CREDIT_S) + READING_S

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import parts
 import rig
 import services
+from stand_ins import Crowd, StandIn
 
 PROBE_S = 0.5  # between two alarms, and between two commands
 SETTLING_S = 15
@@ -21,7 +22,9 @@ def in_parallel(function, values):
 
 
 class Outage:
-    """`args` are the flags of the script `run`."""
+    """real relays return together, each with a backlog"""
+    DEFAULTS = {}  # for `args`, the flags of the script `run`
+    OPTIONS = {"reconnect_cap_ms": "5s"}
 
     def __init__(self, stack, args):
         self.args, folder = args, services.temporary_folder(stack)
@@ -33,8 +36,7 @@ class Outage:
         self.server = parts.Server(
             stack, folder, broker, args.backend, args.rate / args.workers,
             args.workers > 1 or args.add_worker is not None)
-        options = dict(each.split("=", 1)
-                       for each in ("reconnect_cap_ms=5s", *args.option))
+        options = self.OPTIONS | dict(o.split("=", 1) for o in args.option)
         old = round(args.old_share * args.relays) if args.old_command else 0
         self.gateways = in_parallel(lambda n: parts.Gateway(
             stack, folder / f"gw{n}",
@@ -42,17 +44,21 @@ class Outage:
             options), range(args.relays))
         self.busy = self.gateways[:args.busy]
         self.readings = len(self.busy) * args.backlog
-        self.probes, self.behind = 0, []
+        self.alarms, self.commands, self.behind = 0, 0, []
+        self.crowd = Crowd(broker, args.stand_ins)
+        stack.callback(self.crowd.close)
 
     def go_online(self):
-        """Each gateway delivers one message, and gets its receipt."""
+        """Each relay delivers one message, and gets its receipt."""
         for _ in range(self.args.workers):
             self.server.add_worker().wait_err("subscribed")
         for gateway in self.gateways:
             gateway.start()
+        self.crowd.each(0, StandIn.connect)
         # The worker's answers depend on the size of the fleet that it knows.
         self.wait(lambda: self.server.count("postbag_gateway")
-                  >= len(self.gateways), "each gateway's health report")
+                  >= len(self.gateways) + self.args.stand_ins,
+                  "each gateway's health report")
         for gateway in self.gateways:
             gateway.put("hello", [0])
         self.wait(lambda: self.arrived("hello") >= len(self.gateways),
@@ -70,9 +76,12 @@ class Outage:
         if self.args.worker_away:
             self.server.stop_workers()
         if self.args.reboot:
-            for gateway in self.gateways:
-                gateway.relay.kill()
-                gateway.start()
+            self.reboot()
+
+    def reboot(self):
+        for gateway in self.gateways:
+            gateway.relay.kill()
+            gateway.start()
 
     def catch_up(self):
         """Raises alarms and sends commands until all readings are stored."""
@@ -89,12 +98,13 @@ class Outage:
             if not args.no_probes:
                 dice.choice(self.gateways).put("alarm", [time.time()], 2)
                 self.server.send(dice.choice(self.gateways), time.time())
-                self.probes += 1
+                self.alarms += 1
+                self.commands += 1
             self.behind.append(self.server.is_behind())
             return self.arrived("data") >= self.readings
         self.wait(step, "all readings", PROBE_S)
         self.wait(lambda: min(self.arrived("alarm"), self.arrived("res"))
-                  >= self.probes, "all alarms and replies")
+                  >= self.alarms, "all alarms and replies")
 
     def arrived(self, kind):
         return self.server.count("arrival WHERE kind = %s", kind)
@@ -103,17 +113,19 @@ class Outage:
         def is_met():
             for worker in self.server.workers:
                 assert worker.is_running(), worker.err()
+            assert not self.crowd.errors, self.crowd.errors[0]
             return condition()
         rig.wait_long(is_met, what, lambda: self.arrived("data"), STUCK_S,
                       interval)
 
     def faults(self):
         """Counts that must be 0."""
-        put = len(self.gateways) + self.readings + 2 * self.probes
-        distinct = self.server.count("(SELECT DISTINCT * FROM arrival) AS a")
+        put = len(self.gateways) + self.readings + self.alarms + self.commands
+        (distinct, total), = self.server.db.execute(
+            "SELECT count(DISTINCT arrival), count(*) FROM arrival")
         return {
             "lost": put - distinct,
-            "applied twice": self.server.count("arrival") - distinct,
+            "applied twice": total - distinct,
             "dead": self.server.count("postbag_dead") + sum(in_parallel(
                 lambda gateway: gateway.status()["dead"], self.gateways))}
 
@@ -146,3 +158,22 @@ class Outage:
                 found[f"seconds for {name}, {label}"] = delays[
                     math.ceil(share * len(delays)) - 1]
         return found
+
+
+class BulkHours(Outage):
+    """the `bulk_hours` of connected relays begin"""
+
+    def build_backlog(self):
+        opens = math.ceil((time.time() + 15 + len(self.gateways) / 10) / 60)
+        hours = "-".join(time.strftime("%H:%M", time.gmtime(60 * minute))
+                         for minute in (opens, opens + 120))
+        for gateway in self.gateways:
+            gateway.ini.write_text(gateway.ini.read_text().replace(
+                "[postbag]\n", f"[postbag]\nbulk_hours = {hours}\n"))
+        self.reboot()
+        for gateway in self.gateways:
+            gateway.relay.wait_err("connected")
+        for gateway in self.busy:
+            gateway.put("data", range(self.args.backlog))
+        assert time.time() < 60 * opens - 1, "the relays started too slowly"
+        time.sleep(60 * opens - 0.1 - time.time())

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import json
+import os
 import re
 import resource
 import sqlite3
@@ -23,8 +24,28 @@ TLS_SETTINGS = ("listener", "cafile", "certfile", "keyfile",
                 "require_certificate", "use_identity_as_username")
 QUEUE_SETTINGS = ("max_queued_messages", "max_inflight_messages")
 SYSTEMD_FILES = 1024
-MOST_WORKERS = 16
+WORKER_USERS = [f"backend{n}" for n in range(16)]
+CROWD_USERS = [f"crowd{n}" for n in range(500)]  # one for each connection
 READING_BYTES = 100
+COMMITTED = "date_part('epoch', pg_xact_commit_timestamp(xmin)) AS time"
+HANDLED = f"""
+CREATE TABLE arrival(gateway text, kind text, value float);
+CREATE VIEW committed AS SELECT *, {COMMITTED} FROM arrival"""
+STORED = f"""
+CREATE VIEW committed AS SELECT gateway, split_part(topic, '/', 3) AS kind,
+  encode(payload, 'escape')::float AS value, {COMMITTED} FROM postbag_message;
+CREATE VIEW arrival AS SELECT gateway, kind, value FROM committed"""
+
+
+def cpu_s(pid):
+    """The CPU seconds of a process and its children, running or ended."""
+    ticks = 0
+    for path in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            fields = (path / "stat").read_text().rpartition(")")[2].split()
+            if str(pid) in (path.name, fields[1]):
+                ticks += sum(map(int, fields[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 class Mosquitto(rig.Broker):
@@ -35,7 +56,7 @@ class Mosquitto(rig.Broker):
         conf, acl = pages.blocks(guide, "text")[:2]
         gateways, _, worker = acl.partition("user backend")
         Path(folder, "acl").write_text(gateways + "".join(
-            f"user backend{n}{worker}" for n in range(MOST_WORKERS)))
+            f"user {name}{worker}" for name in WORKER_USERS + CROWD_USERS))
         omitted = TLS_SETTINGS + QUEUE_SETTINGS * has_default_queue
         super().__init__(folder, lines=[
             *(line.replace("acl_file ", f"acl_file {folder}/")
@@ -132,41 +153,46 @@ class Gateway:
             self.command, "relay", "--config", self.ini])
         self.stack.callback(self.relay.clean_up)
 
-    def put(self, kind, values, priority=0):
+    def put(self, kind, values, priority=0, ttl_ms=None):
         with contextlib.closing(sqlite3.connect(self.db, 60)) as db, db:
             db.executemany(
-                "INSERT INTO outbox(topic, payload, priority) VALUES (?,?,?)",
+                "INSERT INTO outbox(topic, payload, priority, ttl_ms)"
+                " VALUES (?, ?, ?, ?)",
                 ((f"gw/{self.name}/{kind}", f"{value:<{READING_BYTES}}",
-                  priority) for value in values))
+                  priority, ttl_ms) for value in values))
 
     def status(self):
         return json.loads(self.call("status", "-o", "json"))["destinations"][0]
 
 
 class Server:
-    """PostgreSQL and the workers. Each commits `rate` readings a second."""
+    """PostgreSQL and the workers. Each commits `rate` readings a second.
+    With a rate of 0, they have no handler, and store the messages."""
 
     def __init__(self, stack, folder, broker, package, rate, is_shared):
         self.stack, self.folder, self.broker = stack, folder, broker
         self.is_shared, self.workers, self.starts = is_shared, [], 0
-        self.url = services.Postgresql(
-            stack, "--track_commit_timestamp=on", "--fsync=off").url()
+        self.postgresql = services.Postgresql(
+            stack, "--track_commit_timestamp=on", "--fsync=off")
+        self.url = self.postgresql.url()
         self.db = stack.enter_context(
             psycopg.connect(self.url, autocommit=True))
-        self.db.execute("""
-            CREATE TABLE arrival(gateway text, kind text, value float);
-            CREATE VIEW committed AS SELECT *, date_part('epoch',
-              pg_xact_commit_timestamp(xmin)) AS time FROM arrival""")
         self.env = {"READINGS_PER_S": str(rate),
                     "PYTHONPATH": ":".join([str(package), *sys.path])}
+        self.handler = ["--handler=fleet_handler:handle",
+                        "--handler-timeout=10m"] if rate else []
+        if not rate:
+            subprocess.run(
+                [sys.executable, "-B", "-m", "postbag_backend", "init", "--db",
+                 self.url], env=os.environ | self.env, check=True)
+        self.db.execute(HANDLED if rate else STORED)
 
     def add_worker(self):
         self.starts += 1
         worker = rig.Process(self.folder, f"worker{self.starts}", [
             sys.executable, "-B", "-m", "postbag_backend", "run",
-            self.broker.uri(), "--db", self.url,
-            "--handler=fleet_handler:handle",
-            *self.broker.login(f"backend{len(self.workers)}"),
+            self.broker.uri(), "--db", self.url, *self.handler,
+            *self.broker.login(WORKER_USERS[len(self.workers)]),
             *([] if self.is_shared else ["--alone"])], self.env,
             cwd=self.folder)
         self.stack.callback(worker.clean_up)
