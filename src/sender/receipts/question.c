@@ -9,6 +9,7 @@
 #include "base/backoff.h"
 #include "base/error.h"
 #include "base/jsonobject.h"
+#include "base/lesser.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/meter.h"
@@ -25,6 +26,7 @@ enum { NONCE_SIZE = 17 };
  * member names and the value of the member "floor". */
 enum { FRAMING_BYTES = 72, MIN_COST = 256 };
 enum { FIRST_REPEAT_MS = 2000, MAX_FIRST_MS = 30000, REPEAT_CAP_INTERVALS = 5 };
+enum { PATIENT_MS = 20000 };
 
 static void format_nonce(const struct question *q, char out[NONCE_SIZE])
 {
@@ -268,7 +270,9 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
         log_failure(q, err == POSTBAG_EINVAL ? q->ctx->db->fault.text
                                              : postbag_error_text(err));
     q->is_in_flight = err == POSTBAG_OK;
-    q->copies++;
+    q->waited_us += lesser(now_us - q->sent_us, PATIENT_MS * INT64_C(1000));
+    if (q->copies++ == 0)
+        q->waited_us = 0;
     q->sent_us = now_us;
     q->repeat_us = now_us + repeat_delay_us(q);
 }

@@ -48,6 +48,9 @@ struct question {
     size_t max_cost;
     /* When the question was opened and its rows were chosen. */
     int64_t opened_us;
+    /* The time from the first copy on this connection to the last.  Each copy adds
+     * at most 20 s, so that one lost answer does not look like a long queue. */
+    int64_t waited_us;
     int64_t sent_us;       /* when the question was last sent */
     int64_t repeat_us;     /* when the question is to be sent again */
     int64_t round_trip_us; /* how long the last answer took */

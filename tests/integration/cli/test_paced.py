@@ -7,11 +7,12 @@ import unittest
 from harness import OK, RelayCase
 import faultproxy
 from mqttwire import PUBLISH, Reader, packet, text
-from test_unconfirmed import HOUR_OLD, RECEIPTS
+from test_unconfirmed import RECEIPTS
 
 
 class MockBackend(faultproxy.Proxy):
     pause_ms, is_silent, questions = 600_000, False, 0
+    last_seq = 1000  # Questions about later messages get no answer.
 
     def from_client(self, link, first, body):
         if first >> 4 != PUBLISH or self.is_silent:
@@ -20,6 +21,8 @@ class MockBackend(faultproxy.Proxy):
         if topic == "gw/receipts/ask":
             self.questions += 1
             asked = json.loads(payload)
+            if asked["ask"][0][0] > self.last_seq:
+                return
             answer = {**asked, "have": asked["ask"], "pause_ms": self.pause_ms}
             link.down.put(packet(PUBLISH, 0, text("gw/receipts/answer")
                                  + b"\0" + json.dumps(answer).encode()))
@@ -31,22 +34,25 @@ class Paced(RelayCase):
         self.backend = MockBackend(self.broker().port)
         self.addCleanup(self.backend.close)
 
+    def start_backlog(self):
+        """The first answer finds the window of eight full."""
+        self.put_many(30)
+        self.backend.is_silent = True
+        self.relay(self.backend.port, more=RECEIPTS + "receipt_window = 8\n")
+        self.wait_for_status(unconfirmed=8)
+        self.backend.is_silent = False
+
     def test_status_names_the_pause_and_check_accepts_it(self):
-        self.put_many(1)
-        self.relay(self.backend.port, more=RECEIPTS)
-        self.wait_for_status(delivered=1, unconfirmed=0)
-        self.sql(HOUR_OLD)
-        self.wait_for_status(pending=1, waiting_for="the back end's pause")
+        self.start_backlog()
+        self.wait_for_status(pending=22, unconfirmed=0,
+                             waiting_for="the back end's pause")
         self.ok("check", self.db, "--run-dir", self.run_dir)
 
     def test_status_names_the_pause_while_its_slow_start_waits(self):
-        self.backend.pause_ms = 200
-        self.put_many(1)
-        self.relay(self.backend.port, more=RECEIPTS)
-        self.wait_for_status(delivered=1, unconfirmed=0)
-        self.backend.is_silent = True
-        self.put_many(30)
-        self.wait_for_status(unconfirmed=4, waiting_for="the back end's pause")
+        self.backend.pause_ms, self.backend.last_seq = 200, 8
+        self.start_backlog()
+        self.wait_for_status(pending=18, unconfirmed=4,
+                             waiting_for="the back end's pause")
 
     def test_once_ignores_pauses(self):
         self.put_many(30)
