@@ -37,8 +37,8 @@
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
 #define RECEIPT_FORGET_META \
-    "DELETE FROM outbox_meta" \
-    " WHERE key IN ('" META_RECEIPTS "' || ?1, '" META_STREAMS "' || ?1)"
+    "DELETE FROM outbox_meta WHERE key IN ('" META_PACED "' || ?1," \
+    " '" META_RECEIPTS "' || ?1, '" META_STREAMS "' || ?1)"
 
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 
