@@ -173,7 +173,6 @@ class Trail:
     connected_at: float = 0  # when the relay last sent a CONNECT
     resumed_at: float = 0  # when an operator last ended a pause
     is_paced: bool = False  # whether an answer has had `pause_ms`
-    paced_until: float = 0  # when the back end's latest pause ends
     first_asked_at: float = 0  # the first receipt request since started_at
     answered_at: float = 0  # when the back end last answered a receipt request
     kills: int = 0

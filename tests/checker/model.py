@@ -827,8 +827,6 @@ def overdue(view, verdict, before):
                  + options.RECEIPT_S if acked else m.put_by)
         if m.seq not in view.state.pending:
             since = max(since, view.trail.first_asked_at + FIRST_ANSWER_S)
-        elif m.lane == 0:
-            since = max(since, view.trail.paced_until)
         if (since < before and (m.lane or not bulk_waits)
                 and (m.seq in view.state.pending
                      or is_lost and view.state.is_unfinished(m))):

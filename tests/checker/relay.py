@@ -186,7 +186,6 @@ class Relay:
                 self.trail.sends.setdefault(message, []).append(send)
         self.trail.commands = self.proxy.commands[:]
         self.trail.is_paced = self.proxy.has_paced
-        self.trail.paced_until = self.proxy.paced_until
         self.trail.first_asked_at = max([0, *self.proxy.first_asks.values()])
         self.trail.answered_at = self.proxy.answered_at
         self.trail.connected_at = self.proxy.connected_at

@@ -453,16 +453,6 @@ class Controls(unittest.TestCase):
         self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
         self.assertTrue(model.overdue(self.view(), "OK", send.at + 4))
 
-    def test_back_ends_pause_extends_the_deadline_only_for_bulk(self):
-        self.put()
-        self.put(lane=3)
-        self.trail.paced_until = 100
-        self.state.pending = {1}
-        self.assertFalse(model.overdue(self.view(), "OK", 99))
-        self.assertTrue(model.overdue(self.view(), "OK", 101))
-        self.state.pending = {2}
-        self.assertTrue(model.overdue(self.view(), "OK", 99))
-
     def test_back_end_gets_time_to_answer_the_first_question(self):
         self.now = 100
         send = self.send(self.put(), "lost")

@@ -6,6 +6,7 @@ import unittest
 
 from harness import OK, RelayCase
 import faultproxy
+import rig
 from mqttwire import PUBLISH, Reader, packet, text
 from test_unconfirmed import RECEIPTS
 
@@ -42,11 +43,14 @@ class Paced(RelayCase):
         self.wait_for_status(unconfirmed=8)
         self.backend.is_silent = False
 
-    def test_status_names_the_pause_and_check_accepts_it(self):
+    def test_status_names_the_pause_and_check_counts_it_as_age(self):
         self.start_backlog()
         self.wait_for_status(pending=22, unconfirmed=0,
                              waiting_for="the back end's pause")
-        self.ok("check", self.db, "--run-dir", self.run_dir)
+        check = "check", self.db, "--run-dir", self.run_dir
+        self.ok(*check)
+        rig.wait_for(lambda: self.run_cli(*check, "--warn-age=1s").returncode
+                     == 1, "a warning")
 
     def test_status_names_the_pause_while_its_slow_start_waits(self):
         self.backend.pause_ms, self.backend.last_seq = 200, 8
