@@ -214,13 +214,11 @@ static int format_question(struct question *q, int64_t floor)
 }
 
 /* Returns how long to wait before repeating the question.  The delay is an
- * exponential backoff, half fixed and half random.  To give a slow back end time to
- * answer, the initial backoff includes twice the last round trip. */
-static int64_t repeat_delay_us(const struct question *q)
+ * exponential backoff, half fixed and half random. */
+static int64_t repeat_delay_us(const struct question *q, int64_t base_ms)
 {
     const struct postbag_port *port = q->ctx->port;
     uint32_t cap_ms = REPEAT_CAP_INTERVALS * 1000 * q->ctx->config->receipt_s;
-    int64_t base_ms = FIRST_REPEAT_MS + 2 * q->round_trip_us / 1000;
     uint32_t base = base_ms < MAX_FIRST_MS ? (uint32_t)base_ms : MAX_FIRST_MS;
     uint32_t bits = 0;
 
@@ -274,7 +272,10 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
     if (q->copies++ == 0)
         q->waited_us = 0;
     q->sent_us = now_us;
-    q->repeat_us = now_us + repeat_delay_us(q);
+    /* Twice the last round trip gives a slow back end time to answer. */
+    q->repeat_us =
+        now_us + repeat_delay_us(q, FIRST_REPEAT_MS + q->round_trip_us / 500);
+    q->patient_us = now_us + repeat_delay_us(q, PATIENT_MS);
 }
 
 void postbag__question_close(struct question *q)
@@ -300,6 +301,7 @@ void postbag__question_link_up(struct question *q)
         q->copies = 0;
         q->repeat_us = 0;
     }
+    q->patient_us = q->repeat_us;
     q->was_cut = 0;
 }
 

@@ -51,6 +51,9 @@ struct question {
     /* The time from the first copy on this connection to the last.  Each copy adds
      * at most 20 s, so that one lost answer does not look like a long queue. */
     int64_t waited_us;
+    /* Replaces repeat_us while the back end paces.  The question then probably
+     * waits in a queue, which early repeats would lengthen. */
+    int64_t patient_us;
     int64_t sent_us;       /* when the question was last sent */
     int64_t repeat_us;     /* when the question is to be sent again */
     int64_t round_trip_us; /* how long the last answer took */
@@ -67,6 +70,12 @@ struct question {
      * question's random id. */
     char *_Atomic arrivals[QUESTION_ARRIVALS];
 };
+
+/* Has the open question waited longer than an answer normally takes? */
+static inline int question_is_overdue(const struct question *q, int64_t now_us)
+{
+    return q->copies > 1 || (q->copies == 1 && now_us >= q->repeat_us);
+}
 
 /* Starts a new question, and sets is_asked on each row that it asks about. */
 POSTBAG_CHECK int postbag__question_open(struct question *q, int64_t now_us);
