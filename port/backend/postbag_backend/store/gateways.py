@@ -41,11 +41,27 @@ ON CONFLICT (number) DO UPDATE SET
   unprotected_ms = coalesce(excluded.unprotected_ms, g.unprotected_ms),
   mqtt5 = coalesce(excluded.mqtt5, g.mqtt5), shared = excluded.shared"""
 
-WILL = """
-UPDATE postbag_gateway SET offline_ms = {now} WHERE number = ? AND (? OR NOT
-  EXISTS (SELECT 1 FROM postbag_report WHERE gateway = number AND worker <> ?
-    AND reported_ms > {now} - ?
-    AND (? OR worker IN (SELECT id FROM postbag_worker))))"""
+# These two are upserts so that they use the index, whatever the statistics
+# say. Each skips a gateway that was forgotten.
+REPORTS = """
+INSERT INTO postbag_gateway(number, name, health, away_after_ms, backlog,
+  problems, critical)
+SELECT CAST(value->0 AS integer), '', value->>1, CAST(value->>2 AS bigint),
+  CAST(value->>3 AS bigint), value->>4, CAST(value->5 AS integer) > 0
+FROM {rows} WHERE (SELECT true FROM postbag_gateway
+  WHERE number = CAST(value->0 AS integer))
+ON CONFLICT (number) DO UPDATE SET offline_ms = NULL, health = excluded.health,
+  away_after_ms = excluded.away_after_ms, backlog = excluded.backlog,
+  problems = excluded.problems, critical = excluded.critical"""
+WILLS = """
+INSERT INTO postbag_gateway(number, name)
+SELECT CAST(value->0 AS integer), '' FROM {rows}
+WHERE (SELECT true FROM postbag_gateway
+  WHERE number = CAST(value->0 AS integer) AND NOT EXISTS (
+    SELECT 1 FROM postbag_report WHERE gateway = number AND worker <> ?
+    AND reported_ms > {now} - ? AND (CAST(value->1 AS integer) = 0
+      OR worker IN (SELECT id FROM postbag_worker))))
+ON CONFLICT (number) DO UPDATE SET offline_ms = {now}"""
 
 REPORTED = """
 INSERT INTO postbag_report(worker, gateway, reported_ms)
@@ -111,26 +127,25 @@ def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],
     different workers. So a will is ignored if another worker has committed a
     report in the last `lag_s`, for which the will may have queued. A retained
     will is newer than what a stopped worker has committed."""
-    reported = set()
+    reports: dict[int, tuple[object, ...]] = {}
+    wills: dict[int, int] = defaultdict(int)  # 1 if a will is retained
     for arrival in arrivals:
-        health, name = arrival.control, arrival.message.gateway
-        if not isinstance(health, Health):
+        if not isinstance(health := arrival.control, Health):
             continue
-        number = known[name][0]
+        number = known[arrival.message.gateway][0]
         if not health.online:
-            db.run(WILL, number, name in reported, worker, int(lag_s * 1000),
-                   not health.is_retained)
+            wills[number] |= health.is_retained
             continue
+        wills.pop(number, None)
         report = arrival.message.payload.decode()
         if db.storable(report) != report:  # use the escapes of JSON
             report = json.dumps(json.loads(report))
-        db.run("UPDATE postbag_gateway SET offline_ms = NULL, health = ?,"
-               " away_after_ms = ?, backlog = ?, problems = ?, critical = ?"
-               " WHERE number = ?", report,
-               MISSED_REPORTS * 1000 * health.interval_s or None,
-               health.backlog, db.storable(" ".join(health.problems)),
-               "CRITICAL" in health.problems.values(), number)
-        reported.add(name)
-    if reported:
-        db.run(REPORTED, worker,
-               json.dumps([[known[name][0]] for name in reported]))
+        reports[number] = (
+            number, report, MISSED_REPORTS * 1000 * health.interval_s or None,
+            health.backlog, db.storable(" ".join(health.problems)),
+            int("CRITICAL" in health.problems.values()))
+    if reports:
+        db.run(REPORTS, json_array(reports.values()))
+        db.run(REPORTED, worker, json.dumps([[number] for number in reports]))
+    if wills:
+        db.run(WILLS, json_array(wills.items()), worker, int(lag_s * 1000))
