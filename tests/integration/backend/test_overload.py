@@ -2,7 +2,9 @@
 """Tests how a worker notices that it is behind, and what follows from it."""
 import json
 import logging
+import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -30,6 +32,12 @@ import os, time
 def handle(db, message):
     time.sleep(0.2 * os.path.exists("slow"))
 """
+# A worker whose overload begins after a second, and whose pauses are long.
+IMPATIENT = [sys.executable, "-c", """
+import runpy
+from postbag_backend.worker import load, pace
+load.OVERLOADED_S, pace.SLOT_MESSAGES, pace.MAX_SLOT_S = 0.5, 10**9, 600
+runpy.run_module("postbag_backend", run_name="__main__")"""]
 
 
 class Judging(unittest.TestCase):
@@ -97,6 +105,7 @@ class Pacing(unittest.TestCase):
         self.clock.return_value = 45
         self.assertFalse(self.pace.is_lasting)
         self.assertEqual(pause_ms(self.pace, "b", True), 125)
+        self.assertEqual(self.pace.latest_end, 100.125)
 
     def test_small_fleet_is_paced_only_around_an_overload(self):
         self.assertEqual([pause_ms(self.pace, "a", is_behind) for is_behind
@@ -141,6 +150,42 @@ class Rules(Tables):
         self.assertEqual(self.shown(), {False})
         self.sql("DROP TABLE postbag_behind")  # as before an upgrade
         self.assertEqual(self.shown(), {False})
+
+    def test_overloads_pauses_are_reported_but_withhold_no_answer(self):
+        self.colleague.pauses_end = time.monotonic() + 600
+        self.report(False)
+        self.assertEqual((self.ask([1, 2]), self.shown()), ([[]], {True}))
+        self.colleague.end(self.db)
+        successor = Heartbeat("default")
+        successor.pauses_end = time.monotonic() + 100
+        successor.beat(self.db)
+        for expected in True, False:
+            self.sql("UPDATE postbag_pacing SET until_ms = until_ms - 301000")
+            self.assertEqual(self.shown(), {expected})
+        self.report(True, True)
+        self.sql("DROP TABLE postbag_pacing")  # as with release 0.8.0
+        self.assertEqual(self.shown(), {True})
+
+    def test_statements_do_not_grow_with_a_groups_reports_and_wills(self):
+        def statements(names):
+            with mock.patch.object(self.db, "run", wraps=self.db.run) as run:
+                self.receive(*(health(state, f"{state}{name}")
+                               for state in ("online", "offline")
+                               for name in names))
+            return run.call_count
+        self.assertGreaterEqual(statements("a"), statements(range(50)))
+
+    def test_gateways_last_report_and_will_in_a_group_count(self):
+        self.receive(
+            health(pending=1), health("offline"), health("offline", "c"),
+            health(gateway="b", interval_s=0), health("offline", "b"),
+            health(pending=2**62, problems={"age": "CRITICAL"}, dest="\0'é"))
+        self.assertEqual(self.sql(
+            "SELECT name, offline_ms IS NULL, backlog, away_after_ms,"
+            " problems, critical FROM postbag_gateway ORDER BY name"), [
+            ("a", True, 2**62, 900_000, "age", True),
+            ("b", False, None, None, "", False),
+            ("c", False, None, None, None, None)])
 
     def test_warning_does_not_promise_that_gateways_have_paused(self):
         self.report(True, True)
@@ -242,6 +287,11 @@ class BeyondWindow(faultproxy.Proxy):
             return is_own
 
 
+def answer_by(worker, gateway):
+    return Publish(f"gw/{gateway}/receipts/answer", json.dumps({
+        "stream": "0" * 32, "nonce": "1", "have": [], "by": worker}).encode())
+
+
 class Workers(workers.Case):
     def assert_slow_worker_pauses(self, *flags_of_workers, uri=None):
         Path("slowly.py").write_text(HANDLER)
@@ -280,6 +330,47 @@ class Workers(workers.Case):
                   *map(message, range(301, 401)))
         rig.wait_for(answers.payloads, "an answer")
         self.assertGreater(json.loads(answers.payloads()[0])["pause_ms"], 0)
+
+    def slow_worker(self, **options):
+        Path("slowly.py").write_text(HANDLER)
+        Path("slow").touch()
+        return self.worker("--handler=slowly:handle", "--alone", **options)
+
+    def problems(self):
+        status = self.keep(rig.Process(self.folder, "status", [
+            *IMPATIENT, "status", "--db", self.url]))
+        status.popen.wait()
+        return status.out() + status.err()
+
+    def test_status_reports_a_slow_worker(self):
+        self.slow_worker(program=IMPATIENT)
+        self.feed(*["1"] * 500)
+        rig.wait_for(lambda: WARNING in self.problems(), "the warning")
+
+    def test_status_reports_an_overloads_pauses_while_the_worker_rests(self):
+        answers = self.subscriber(self.mosquitto, topic="gw/a/+/answer")
+        self.slow_worker(program=IMPATIENT)
+        self.send(*map(message, range(1, 17)), question([1, 16]),
+                  *map(message, range(17, 300)))
+        rig.wait_for(answers.payloads, "an answer")
+        self.wait_count("postbag_behind WHERE overloaded", 1)
+        Path("slow").unlink()
+        rig.wait_for(lambda: not self.count("postbag_behind"), "a rest",
+                     interval=0.1)
+        self.assertIn(WARNING, self.problems())
+
+    def test_restart_reports_a_second_back_end_but_not_the_predecessor(self):
+        """The successor never rests, so only its own answer shows where the
+        session's old messages end."""
+        answers = self.subscriber(self.mosquitto, topic="gw/a/+/answer")
+        self.worker("--alone").end()
+        self.send(question([1, 1]), *map(message, range(1, 6)),
+                  answer_by("predecessor", "b"), *map(message, range(6, 16)))
+        worker = self.slow_worker()
+        rig.wait_for(answers.payloads, "an answer")
+        self.send(answer_by("rival", "c"), *map(message, range(16, 500)))
+        worker.wait_err("another back end")
+        self.assertIn("questions of 'c'", worker.err())
 
     def test_added_worker_does_not_report_queued_messages_as_missing(self):
         Path("slowly.py").write_text(HANDLER)

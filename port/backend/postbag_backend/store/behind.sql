@@ -5,3 +5,9 @@ CREATE TABLE postbag_behind(
   worker text PRIMARY KEY,
   -- It has lasted long enough for a warning.
   overloaded boolean NOT NULL);
+
+-- When the last pause of a consumer's overload ends. Until then, gateways may
+-- hold back messages although no worker has a queue.
+CREATE TABLE postbag_pacing(
+  consumer text PRIMARY KEY,
+  until_ms bigint NOT NULL);

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Tells the gateways to pause their bulk while the worker is behind.
 
-Each worker paces the gateways that it answers, and stores nothing.
+Each worker paces the gateways that it answers. It cannot tell which of them
+obey: a gateway without a backlog ignores a pause unless the queue is long.
 """
 import math
 import time
@@ -30,6 +31,7 @@ class Pace:
     def __init__(self) -> None:
         self._ends: dict[str, float] = {}  # of the pauses, by topic
         self._began = self._last_end = -math.inf
+        self.latest_end = 0.0  # A pause cannot be recalled.
         self._seconds = self._messages = 0.0
         self._idle_s = 0.0  # since the last pause was given
         self._is_large_fleet = False
@@ -74,4 +76,5 @@ class Pace:
             slot_s = SLOT_MESSAGES * self._seconds / max(self._messages, 1)
             self._ends[topic] = self._last_end = min(
                 self._last_end + min(slot_s, MAX_SLOT_S), now + MAX_PAUSE_S)
+            self.latest_end = max(self.latest_end, self._last_end)
         return self._ends[topic]
