@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import faultproxy
+import mqttwire
 import release
 import released
 import rig
@@ -573,6 +575,36 @@ class Receipts(Case):
         self.take_over(self.old, self.put_some)
         self.take_over(rig.COMMAND, self.put_some)
         self.assertEqual(self.status()["dead"], 0)
+
+
+class AddsPace(faultproxy.Proxy):
+    """Mocks a back end that paces, by adding `pause_ms` to each answer."""
+
+    def from_broker(self, link, first, body):
+        if first >> 4 == mqttwire.PUBLISH:
+            link.down.put(mqttwire.packet(mqttwire.PUBLISH, first & 15,
+                                          body[:-1] + b',"pause_ms":0}'))
+            return True
+
+
+class Paced(Case):
+    options = RECEIPTS
+
+    def test_old_relay_ignores_the_stored_pace(self):
+        self.begin()
+        self.start_consumer(self.mosquitto)
+        proxy = AddsPace(self.mosquitto.port)
+        self.addCleanup(proxy.close)
+        relay = self.start(rig.COMMAND, proxy.uri())
+        self.put()
+        self.wait_complete()
+        relay.kill()
+        for command in self.old, rig.COMMAND:
+            self.assertIn("paced/main", self.meta())
+            for _ in range(30):
+                self.put()
+            self.take_over(command, self.put)
+        self.assertNotIn("paced/main", self.meta())
 
 
 class SourceAndPadding(Case):
