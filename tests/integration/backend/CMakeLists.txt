@@ -31,6 +31,10 @@ foreach(name overload survey)
   postbag_add_process_test(backend_${name}_paho1 ${test}_${name}.py Workers)
   postbag_label(prove backend_${name}_paho1)
 endforeach()
+# For a mutant, whose test must end within a minute.
+postbag_add_process_test(backend_overload_status ${test}_overload.py
+  Workers.test_status_reports_a_slow_worker)
+postbag_label(prove backend_overload_status)
 postbag_add_process_test(backend_sizing ${test}_sizing.py)
 postbag_add_process_test(backend_properties ${test}_properties.py)
 postbag_add_process_test(backend_properties_paho2
