@@ -122,10 +122,19 @@ tests:
         values: 0x40
       - series: 'postbag_connected{db="good"}'
         values: 1x34 0x5
+      - series: 'postbag_build_info{job="j",instance="dead"}'
+        values: 1x10 stale
+      - series: 'up{job="j",instance="dead"}'
+        values: 1x10 0x30
+      - series: 'up{job="j",instance="no-gateway"}'
+        values: 0x40
     alert_rule_test:
       - eval_time: 40m
         alertname: PostbagNotConnected
         exp_alerts:
+          - exp_labels: {job: j, instance: dead, severity: critical}
+            exp_annotations:
+              summary: The relay is not connected to the broker, or is not running
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
               summary: The relay is not connected to the broker, or is not running

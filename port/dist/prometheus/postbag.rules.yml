@@ -64,8 +64,11 @@ groups:
         annotations:
           summary: Commands are dead and no longer retried; see postbag inbox ls
 
+      # A gateway without power has no series, so only its failed scrape shows it.
       - alert: PostbagNotConnected
-        expr: postbag_connected == 0
+        expr: >-
+          postbag_connected == 0
+          or (up == 0 and on (job, instance) last_over_time(postbag_build_info[7d]))
         for: 10m
         labels: {severity: critical}
         annotations:
