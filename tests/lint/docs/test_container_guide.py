@@ -153,6 +153,13 @@ class Guide(harness.CliTest):
         code, said = reader.type(TOOL.strip())
         self.assertEqual(code, 2, said)
 
+        # Docker gives a named volume the owner of the image's folder. Podman
+        # would give it to the container's user, so this checks the folder.
+        reader.until('stat -c %u "$(docker image mount postbag)"'
+                     "/var/lib/postbag", "1000")
+        reader.run("docker run --rm -v data:/var/lib/postbag postbag init"
+                   " /var/lib/postbag/gateway.db")
+
 
 def enter_namespaces():
     harness.need("podman", "runc", "iptables", "ip", "unshare",
