@@ -32,6 +32,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
     # Type checkers read the annotations only of a package with py.typed.
     files = {"postbag/__init__.py": Path("postbag.py").read_bytes(),
              "postbag/py.typed": b"",
+             f"{NAME}.dist-info/LICENSE": Path("LICENSE").read_bytes(),
              f"{NAME}.dist-info/METADATA": METADATA,
              f"{NAME}.dist-info/WHEEL": WHEEL}
     record = f"{NAME}.dist-info/RECORD"
@@ -53,7 +54,8 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
     path = Path(sdist_directory, f"{NAME}.tar.gz")
     with tarfile.open(path, "w:gz") as sdist:
-        for name in ("postbag.py", "build_backend.py", "pyproject.toml"):
+        for name in ("postbag.py", "build_backend.py", "pyproject.toml",
+                     "LICENSE"):
             sdist.add(name, f"{NAME}/{name}")
         entry = tarfile.TarInfo(f"{NAME}/PKG-INFO")
         entry.size = len(METADATA)

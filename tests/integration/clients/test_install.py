@@ -43,6 +43,11 @@ class Install(languages.Case):
             f"postbag.connect({self.db_path!r}).close()\n"
             "print(m.version('postbag'))", cwd=self.project), VERSION + "\n")
         self.assertTrue((self.project / "postbag/py.typed").exists())
+        self.assert_licensed(self.project / f"postbag-{VERSION}.dist-info")
+
+    def assert_licensed(self, folder):
+        self.assertEqual((folder / "LICENSE").read_text(),
+                         pages.read("LICENSE"))
 
     def npm(self, line, *flags):
         """Runs the README's npm command `line`, and checks that the client
@@ -65,6 +70,7 @@ class Install(languages.Case):
         self.assertIn(f'"version": "{VERSION}"',
                       (modules / "postbag/package.json").read_text())
         self.assertTrue((modules / "postbag/postbag.d.ts").exists())
+        self.assert_licensed(modules / "postbag")
 
     def test_pip_installs_the_client_from_a_folder(self):
         self.pip(0)
