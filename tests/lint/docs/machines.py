@@ -158,6 +158,7 @@ class Machine:
         if self.root.exists():
             host("ip", "link", "delete", self.name)
             self.crash()
+            host("ip", "netns", "delete", self.name)
             host("umount", self.root)
             shutil.rmtree(self.folder)
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""postbag-ca takes over a CA that was made by hand, as the guides of 0.7.0
-did. Its /etc is a folder of the test, and `systemctl` and `id` are mocks."""
+"""Tests postbag-ca with its own CA, and with a CA that was made by hand.
+Its /etc is a folder of the test, and `systemctl` and `id` are mocks."""
 import subprocess
 import tempfile
 import time
@@ -28,12 +28,11 @@ openssl ca -config ca.cnf -gencrl -crldays 365 -out ../mosquitto/crl.pem
 MOCKS = 'id() { echo 0; }; systemctl() { echo systemctl "$@"; }\n'
 
 
-class MadeByHand(unittest.TestCase):
+class Case(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.etc = Path(folder.name)
-        self.shell(BY_HAND)
 
     def shell(self, script, *words, code=0):
         done = subprocess.run(
@@ -46,6 +45,12 @@ class MadeByHand(unittest.TestCase):
         script = pages.read("port/dist/server/postbag-ca")
         return self.shell(MOCKS + script.replace("/etc/", f"{self.etc}/"),
                           *words, code=code)
+
+
+class MadeByHand(Case):
+    def setUp(self):
+        super().setUp()
+        self.shell(BY_HAND)
 
     def verdict(self, name, days):
         return self.shell(
@@ -76,6 +81,129 @@ class MadeByHand(unittest.TestCase):
         date = self.shell("openssl x509 -in postbag-ca/gw2.pem -noout"
                           " -startdate").strip().partition("=")[2]
         self.assertIn(date, self.authority("revoke", "gw2"))
+
+    def test_init_without_the_key_warns_of_the_list(self):
+        self.shell("rm postbag-ca/ca.key")
+        self.assertIn("crl.pem expires", self.authority("init"))
+
+
+class Factory(Case):
+    def setUp(self):
+        super().setUp()
+        self.shell('mkdir mosquitto; echo "crlfile $PWD/mosquitto/crl.pem"'
+                   " >mosquitto/own.conf")
+        self.authority("init")
+        self.index = self.etc / "postbag-ca/revoked.txt"
+
+    def issue(self, *names):
+        for name in names:
+            self.assertEqual(self.authority("issue", name), "")
+
+    def revoked(self):
+        return self.shell("openssl crl -in mosquitto/crl.pem -noout -text"
+                          ).count("Serial Number")
+
+    def request(self, key="ec -pkeyopt ec_paramgen_curve:P-256"):
+        self.shell(f"openssl req -new -newkey {key} -nodes -keyout own.key"
+                   " -subj /O=backend/CN=backend -out own.csr"
+                   " -addext basicConstraints=CA:TRUE"
+                   " -addext subjectAltName=DNS:backend"
+                   " -addext extendedKeyUsage=codeSigning")
+
+    def test_broker_is_trusted_in_1970(self):
+        self.issue("a")
+        self.assertIn("a.pem: OK", self.shell(
+            "openssl verify -x509_strict -attime 1 -purpose sslserver"
+            " -verify_hostname a -CAfile postbag-ca/ca.pem a.pem"))
+        self.assertNotIn("1970", self.authority("revoke", "a").split("\n")[0])
+
+    def test_request_gives_only_its_key(self):
+        self.request()
+        self.assertIn("sign NAME", self.authority("issue", "own.csr", code=1))
+        self.shell("openssl req -in own.csr -outform DER -out own.der")
+        for name, request in ("a", "own.csr"), ("b", "own.der"):
+            self.authority("sign", name, request)
+            text = self.shell(f"openssl x509 -in {name}.pem -text -pubkey")
+            self.assertIn(self.shell("openssl pkey -in own.key -pubout"), text)
+            self.assertRegex(text, f"Subject: CN ?= ?{name}\n")
+            self.assertNotRegex(text, "backend|CA:TRUE|Extended")
+        self.authority("revoke", "a")
+        self.assertEqual(self.revoked(), 1)
+
+    def test_bad_request_leaves_no_certificate(self):
+        self.request("rsa:1024")
+        self.shell("cat own.csr own.csr >two;"
+                   " openssl req -in own.csr -outform DER -out damaged")
+        damaged = self.etc / "damaged"
+        damaged.write_bytes(damaged.read_bytes()[:-16] + bytes(16))
+        for request, cause in (
+                ("own.csr", "too weak"), ("two", "several"),
+                ("damaged", "Signature"), ("own.key", "not a certificate"),
+                ("/dev/zero", "too large"), ("none", "cannot read")):
+            self.assertIn(cause, self.authority("sign", "a", request, code=1))
+        self.shell("test ! -e a.pem -a ! -e postbag-ca/issued")
+
+    def test_list_of_names_is_revoked_whole_with_one_restart(self):
+        self.issue("a", "b")
+        self.assertIn("c has no", self.authority("revoke", "a", "c", code=1))
+        self.assertEqual(self.index.read_text(), "")
+        said = self.authority("revoke", "\ufeffa\r", "\r", "b\r", "a")
+        self.assertEqual(said.count("restart mosquitto"), 1)
+        self.assertEqual(self.revoked(), 2)
+
+    def test_untidy_file_loses_no_revocation(self):
+        self.issue("a", "b", "c")
+        for name in "ab":
+            self.authority("revoke", name)
+        tidy = self.index.read_text()
+        for text in (tidy.strip(), "\ufeff" + tidy.replace("\n", "\r\n\r\n"),
+                     tidy.replace("\n", ""), tidy.expandtabs() * 2):
+            with self.subTest(text):
+                self.index.write_bytes(text.encode())
+                self.shell("rm -f mosquitto/crl.pem")
+                self.authority("init")
+                self.assertEqual(self.revoked(), 2)
+                self.index.write_bytes(text.encode())
+                self.authority("revoke", "c")
+                self.assertEqual(self.revoked(), 3)
+        self.index.write_text(tidy[:-20])
+        self.assertIn("damaged line", self.authority("init", code=1))
+
+    def test_init_applies_a_newer_file_of_revocations(self):
+        self.issue("a")
+        self.shell("cp mosquitto/crl.pem .")
+        self.authority("revoke", "a")
+        self.shell("cp crl.pem mosquitto")
+        self.authority("init")
+        self.assertEqual(self.revoked(), 1)
+
+    def test_name_is_in_use_until_it_is_revoked(self):
+        self.issue("a")
+        self.shell("rm a.*")
+        self.assertIn("postbag-replace", self.authority("issue", "a"))
+        self.shell("rm a.*")
+        self.authority("revoke", "a")
+        self.issue("a")
+
+    def test_names_of_the_server_get_a_warning(self):
+        self.shell("mkdir postbag-backend; echo POSTBAG_BACKEND_BROKER="
+                   "mqtts://b.example:8883 >postbag-backend/main.env")
+        for verb in "issue", "revoke":
+            self.assertIn("worker's name", self.authority(verb, "backend"))
+            self.assertIn("broker's name", self.authority(verb, "b.example"))
+
+    def test_unrecorded_certificate_is_not_handed_out(self):
+        self.shell("touch postbag-ca/issued")
+        self.authority("issue", "a", code=1)
+        self.assertEqual(list(self.etc.glob("a.*")), [])
+
+    def test_incomplete_authority_is_never_replaced(self):
+        self.issue("a")
+        self.shell("rm postbag-ca/ca.key")
+        self.assertEqual(self.authority("init"), "")
+        self.assertIn("CA's key", self.authority("issue", "b", code=1))
+        self.shell("rm postbag-ca/ca.pem")
+        self.assertIn("without its ca.pem", self.authority("init", code=1))
 
 
 if __name__ == "__main__":

@@ -13,10 +13,12 @@ import unittest
 import uuid
 from pathlib import Path
 
+import git_history
 import harness
 import machines
 import pages
 import rig
+import starter_service
 from machines import host
 from reader import Reader
 
@@ -33,9 +35,9 @@ def steps(heading):
     return pages.blocks(pages.section(PAGE, heading), "sh")
 
 
-ISSUE, PROVISION, ASK = steps("## Add a gateway")
-BACK_UP, NEW_SERVER, RESTORE, RECOVER = steps("## Back up and restore")
-RETIRE, REPLACE = steps("## Replace or retire a board")
+ISSUE, SIGN, PROVISION, ASK = steps("## Add a gateway")
+BACK_UP, RESTORE, NEW_SERVER, RECOVER = steps("## Back up and restore")
+RETIRE, REPLACE = steps("## Replace or retire a gateway")
 INSTALL = steps("## The server")[0].splitlines()[0]
 INSTALL_STARTER, ENABLE_STARTER = pages.only_block(
     STARTER, "## Install the service", "sh").splitlines()
@@ -45,6 +47,8 @@ HOSTS = "192.0.2.1 broker.example.com db.example.com fleet.example.com"
 TIMERS = ("receipt_s = 2s\nack_delay_ms = 100\nstart_jitter_ms = 1\n"
           "reconnect_cap_ms = 3s")
 DB = "/var/lib/postbag/gateway.db"
+BACKUPS = "/var/backups/postbag"
+WORKER = "systemctl show -P ActiveState postbag-backend@main"
 YEAR_S = 365 * 86400
 
 
@@ -63,7 +67,17 @@ def query(gateway, sql, db=DB):
         f'sqlite3 -readonly -cmd ".timeout 30000" {db} "{sql}"')
 
 
-class Fleet(harness.CliTest):
+class Case(harness.CliTest):
+    def setUp(self):
+        super().setUp()
+        self.machines, self.put = [], set()
+        self.server = self.machine("server")
+        self.server.boot()
+
+    def sql(self, text, database="fleet"):
+        return self.server.shell.output(
+            f'env -C / runuser -u postgres -- psql {database} -Atc "{text}"')
+
     def machine(self, role):
         machine = machines.Machine(self.path(f"{role}-{len(self.machines)}"),
                                    ADDRESSES[role], HOSTS)
@@ -137,11 +151,12 @@ class Fleet(harness.CliTest):
         code, said = self.server.shell.type(command)
         self.assertNotEqual(code, 0, said)
         self.assertIn(words, said)
+        self.assertNotIn("Installed", said)
+        return said
 
     def stored(self):
-        return [uuid.UUID(text) for text in self.server.shell.output(
-            "env -C / runuser -u postgres -- psql fleet -Atc"
-            " 'SELECT id FROM postbag_message'").split()]
+        return list(map(uuid.UUID, self.sql(
+            "SELECT id FROM postbag_message").split()))
 
     def assert_all_arrive_once(self):
         """Also waits for the receipts, after which only `recover` resends."""
@@ -166,14 +181,16 @@ class Fleet(harness.CliTest):
         self.assertEqual(query(
             self.python, "SELECT group_concat(litres) FROM dose"), litres)
 
+
+class Fleet(Case):
     def install_the_server(self):
-        self.server = self.machine("server")
-        self.server.boot()
         shell = self.server.shell
         self.assert_refused(INSTALL + ":8883", "usage")
-        shell.save("/etc/mosquitto/conf.d/own.conf", "listener 8883\n")
+        shell.save("/etc/mosquitto/conf.d/own.conf",
+                   "listener 8883\nrequire_certificate true\n")
         self.assert_refused(INSTALL, "copy your CA")
         shell.run("rm /etc/mosquitto/conf.d/own.conf")
+        shell.run("test ! -e /bin/kill")
         shell.follow(SERVER)
         shell.run("openssl x509 -in /etc/postbag-ca/ca.pem"
                   f" -checkend {40 * YEAR_S}")
@@ -185,7 +202,9 @@ class Fleet(harness.CliTest):
         shell.until("systemctl show -p LimitNOFILE mosquitto", "100000")
 
     def add_the_gateways(self):
-        self.server.shell.commands(ISSUE + ISSUE.replace("gw1", "gw2"))
+        self.server.shell.run("openssl req -new -newkey rsa:2048 -nodes -subj"
+                              " /CN=backend -keyout gw2.key -out gw2.csr")
+        self.server.shell.commands(ISSUE + SIGN)
         self.assert_refused(ISSUE, "already in this folder")
         self.assert_refused("postbag-ca issue a/b", "a name has")
         self.assert_refused("postbag-ca issue " + "a" * 65, "at most 64")
@@ -193,6 +212,16 @@ class Fleet(harness.CliTest):
         self.provision(self.starter, "gw2", 1024)
         self.python = self.python_image()
         self.provision(self.python, "gw1", 1024)
+        self.python.shell.run("systemctl reload postbag-relay@gateway")
+
+    def revoke_ten_in_a_loop(self):
+        shell = self.server.shell
+        shell.run("seq -f old%g 10 | xargs -n1 postbag-ca issue")
+        shell.run("seq -f old%g 10 | xargs -n1 postbag-ca revoke")
+        shell.run("systemctl is-active mosquitto")
+        self.assertEqual(shell.output(
+            "openssl crl -in /etc/mosquitto/crl.pem -noout -text"
+            " | grep -c Serial"), "10")
 
     def let_the_service_and_staff_in(self):
         server, service = self.server.shell, self.python.shell
@@ -237,41 +266,75 @@ class Fleet(harness.CliTest):
         worker = "systemctl show -p MainPID postbag-backend@main"
         old_files, old_worker = shell.output(files), shell.output(worker)
         self.assertNotIn("not valid for", shell.output(INSTALL))
-        self.assertIn("not valid for other.example.com",
-                      shell.output(INSTALL.replace("broker.", "other.")))
+        self.assert_refused(INSTALL.replace("broker.", "other."),
+                            "not valid for other.example.com")
         self.assertEqual(shell.output(files), old_files)
         self.assertNotEqual(shell.output(worker), old_worker)
         self.assert_all_arrive_once()
 
     def back_up_and_reboot(self):
-        self.server.shell.commands(BACK_UP)
+        """The timer's stamp makes it catch up on a missed day."""
+        shell = self.server.shell
+        shell.run("mv /etc/postbag-ca/ca.key . &&"
+                  " ln -s /root/ca.key /etc/postbag-ca")
+        shell.run("systemctl is-enabled postbag-backup.timer && systemctl stop"
+                  f" postbag-backup.timer postbag-backup && rm -rf {BACKUPS}"
+                  " && touch -d '2 days ago'"
+                  " /var/lib/systemd/timers/stamp-postbag-backup.timer &&"
+                  " systemctl start postbag-backup.timer")
+        shell.until(f"ls {BACKUPS}/*Z", "fleet.dump server.tar")
+        self.date = shell.output(f"ls {BACKUPS}").split()[0]
         self.python.crash()
         self.dose(6, flags="")
         self.server.reboot()
         self.starter.reboot()
         self.python.boot()
         self.dose(7)
-        self.server.shell.run("postbag-backend send gw2 status --timeout 120")
+        self.server.shell.run("postbag-backend send gw2 valve --timeout 120"
+                              """ -m '{"open":false}'""")
         for machine in self.server, self.starter, self.python:
             self.assert_started_at_once(machine)
         self.assert_all_arrive_once()
 
     def restore_a_truncated_dump(self):
         shell = self.server.shell
-        shell.run("mv fleet.dump whole; head -c -900 whole >fleet.dump")
-        with self.assertRaisesRegex(AssertionError, "end of file"):
-            shell.commands(RESTORE)
+        shell.run(f"cp -r {BACKUPS}/{self.date} cut &&"
+                  " truncate -s -900 cut/fleet.dump")
+        self.assert_refused("postbag-restore cut", "end of file")
         self.assertLessEqual(self.put, set(self.stored()))
-        shell.run("mv whole fleet.dump")
+        self.assertEqual(shell.output(WORKER), "active")
+
+    def restore_on_the_same_server(self):
+        shell = self.server.shell
+        shell.run("postbag-ca issue late && postbag-ca revoke late")
+        files = "tar -cP /etc/postbag* /etc/mosquitto | sha256sum"
+        old_files, stored = shell.output(files), self.stored()
+        said = shell.output(RESTORE.replace("DATE", self.date))
+        self.assertEqual(shell.output(files), old_files)
+        self.assertGreaterEqual(int(self.sql(
+            "SELECT count(*) FROM postbag_message",
+            re.search(r"fleet_until_\w+", said)[0])), len(stored))
+        self.recover()
 
     def restore_on_a_new_server(self):
         old = self.server
         old.crash()
         self.server = self.machine("server")
-        self.server.take(old, "root/fleet.dump", "root/server.tar")
+        shutil.copytree(f"{old.root}{BACKUPS}/{self.date}",
+                        self.server.root / "root/backup")
+        key = (old.root / "root/ca.key").read_text()
         old.remove()
         self.server.boot()
-        self.server.shell.commands(NEW_SERVER + RESTORE)
+        shell = self.server.shell
+        self.assertIn("Repeat each revocation", shell.output(NEW_SERVER))
+        shell.run("systemctl is-active postbag-backup.timer")
+        shell.until("systemctl show -p LimitNOFILE mosquitto", "100000")
+        self.recover()
+        self.assert_refused("postbag-replace gw1", "needs the CA's key")
+        shell.save("ca.key", key)
+
+    def recover(self):
+        self.assertEqual(self.server.shell.output(WORKER), "inactive")
         self.assertGreaterEqual(len(self.put - set(self.stored())), 3)
         self.server.shell.commands(RECOVER)
         self.assertLessEqual(self.put, set(self.stored()))
@@ -293,7 +356,7 @@ class Fleet(harness.CliTest):
     def replace_a_board(self):
         shell = self.server.shell
         self.assert_refused("postbag-replace gw9", "has no certificate")
-        self.assert_refused("postbag-replace backend", "not a board")
+        self.assert_refused("postbag-replace backend", "not a gateway")
         # The first command waits at the broker, and the second behind it.
         self.python.shell.run("systemctl kill -s STOP postbag-relay@gateway")
         self.dose(8, flags="")
@@ -326,23 +389,17 @@ class Fleet(harness.CliTest):
         self.server.shell.run("postbag-replace gw2 && test -s gw2.key")
 
     def start_the_starter_in_each_folder(self):
-        shell = self.starter.shell
-        shell.run("systemctl reload firmware && systemctl stop firmware &&"
-                  " rm -r /var/lib/postbag &&"
-                  " install -d -m 700 -o firmware /data/postbag")
-        for folder in "/var/lib/postbag", "/var/lib/firmware", "/data/postbag":
-            configure(self.starter, f"db = {folder}/gateway.db")
-            shell.run("systemctl restart firmware")
-            self.assertEqual(shell.output(
-                f"stat -c %a {folder} {folder}/gateway.db"), "700\n600")
+        for check in starter_service.CHECKS:
+            check(self.starter.shell)
 
     def test_path_from_the_starter_to_a_fleet(self):
-        self.machines, self.put = [], set()
         try:
             for step in (self.install_the_server, self.add_the_gateways,
                          self.let_the_service_and_staff_in,
+                         self.revoke_ten_in_a_loop,
                          self.upgrade_the_server, self.back_up_and_reboot,
                          self.restore_a_truncated_dump,
+                         self.restore_on_the_same_server,
                          self.restore_on_a_new_server, self.replace_a_board,
                          self.retire_a_board,
                          self.start_the_starter_in_each_folder):
@@ -357,11 +414,62 @@ class Fleet(harness.CliTest):
             raise
 
 
-if __name__ == "__main__":
+class Upgrade(Case):
+    def test_server_and_backup_of_release_0_8(self):
+        old = self.server.root / "root/old"
+        for part in "port", "docs/guides":
+            git_history.extract("0.8.0", old / part, part)
+        guide = (old / "docs/guides/fleet.md").read_text().replace(
+            machines.SOURCE, "/root/old")
+        shell = self.server.shell
+        shell.follow(pages.section(guide, "## The server"))
+        shell.commands(ISSUE)
+        self.python = self.python_image()
+        self.provision(self.python, "gw1", 1024)
+        self.dose(1)
+        # Nothing in a fresh dump without a worker shows that it is a copy.
+        shell.run("systemctl stop postbag-backend@main")
+        shell.commands(pages.blocks(
+            pages.section(guide, "## Back up and restore"), "sh")[0])
+        shell.run("systemctl start postbag-backend@main")
+        self.dose(2)
+
+        shell.run("rm /etc/postbag-ca/ca.key")
+        state = ("tar -cP /etc/postbag* /etc/mosquitto | sha256sum;"
+                 " systemctl show -p MainPID mosquitto")
+        old_state = shell.output(state)
+        old_breaks = self.breaks()
+        self.assertIn("postbag-backup.timer", shell.output(INSTALL))
+        self.dose(3)
+        self.assert_doses("1,2,3")
+        self.assertEqual(shell.output(state), old_state)
+        self.assertLessEqual(self.breaks(), old_breaks)
+        shell.commands(ASK + BACK_UP)
+
+        stored = set(self.stored())
+        shell.run("postbag-restore .")
+        old_breaks = self.breaks()
+        shell.run("systemctl start postbag-backend@main")
+        rig.wait_for(lambda: self.breaks() - old_breaks, "a break", 180)
+        shell.commands(RECOVER.replace("2 done", "1 done"))
+        self.assertLessEqual(stored, set(self.stored()))
+
+        shell.run(INSTALL.replace(machines.SOURCE, "/root/old"))
+        self.dose(4)
+
+    def breaks(self):
+        return set(self.sql("TABLE postbag_break").splitlines())
+
+
+def main():
     rig.need("debootstrap", "systemd-nspawn", "ip", "pgrep")
     if os.geteuid() != 0:
         print("skipped: only root can boot the machines")
         sys.exit(77)
-    machines.isolate([*PACKAGES, "libpaho-mqtt1.3", "procps", "sqlite3",
-                      "nginx", "curl"])
+    machines.isolate(
+        [*PACKAGES, "libpaho-mqtt1.3", "sqlite3", "nginx", "curl"])
     unittest.main(verbosity=2)
+
+
+if __name__ == "__main__":
+    main()

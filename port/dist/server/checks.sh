@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: MIT
+# shellcheck shell=sh disable=SC2154
+# The checks of `install`.  Each failure names its cause and its remedy.
+
+broker_file=/etc/mosquitto/conf.d/postbag.conf
+
+# Prints the broker's configuration files that have such a line.
+files_with() {
+    grep -ElRs --include='*.conf' "^\s*$1" /etc/mosquitto | paste -sd' '
+}
+
+has_listener() {
+    [ -n "$(files_with '(listener|port)\s')" ]
+}
+
+check_existing_broker() {
+    # A worker that is already set up may log in with a password.
+    if [ ! -e "$options" ] && has_listener && [ -z "$(files_with 'require_certificate\s+true')" ]; then
+        fail "the listener in $(files_with '(listener|port)\s') requires no certificates;" \
+            "remove it, and run this again"
+    fi
+    if [ ! -e /etc/postbag-ca/ca.pem ] && { [ -e "$options" ] || has_listener; }; then
+        fail "a broker or worker is already set up; first copy your CA's folder," \
+            "with ca.pem, ca.key and any revoked.txt, to /etc/postbag-ca"
+    fi
+}
+
+# Checks the user's own CA before the broker and the worker get copies of it.
+check_authority() {
+    file=/etc/postbag-ca/ca.pem
+    [ -e $file ] && [ ! -e "$options" ] || return 0
+    said=$(openssl verify -trusted $file $file 2>&1) ||
+        fail "$file must be valid today, and complete; if it is an intermediate," \
+            "append its root to the file: $said"
+    [ "$(openssl x509 -in $file -noout -purpose | grep -c '^CRL signing.*: Yes')" = 2 ] ||
+        fail "$file cannot sign certificates and revocations;" \
+            "use a CA with keyUsage=keyCertSign,cRLSign"
+}
+
+is_address() {
+    echo "$1" | grep -Eqx '[0-9.]+|\[.*\]'
+}
+
+check_name() {
+    file=$(grep -s -m 1 '^certfile ' $broker_file | tr -d '\r' | cut -d' ' -f2-)
+    [ -f "$file" ] || return 0
+    if is_address "$1"; then flag=-checkip; else flag=-checkhost; fi
+    openssl x509 -in "$file" -noout $flag "$1" | grep -q 'does match' ||
+        fail "$file is not valid for $1, so gateways cannot connect to that name.
+If no gateway uses the old name, change it with these commands, and run this again:
+    postbag-ca issue $1
+    install -m 640 -g mosquitto -t /etc/mosquitto/certs $1.pem $1.key && rm $1.pem $1.key
+    sed -Ei 's,^(certfile) .*,\\1 /etc/mosquitto/certs/$1.pem,' $broker_file
+    sed -Ei 's,^(keyfile) .*,\\1 /etc/mosquitto/certs/$1.key,' $broker_file
+    sed -Ei '/_BROKER/s,://[[:alnum:].-]+,://$1,' $options
+    systemctl restart mosquitto"
+}
+
+check_owner() {
+    owner=$(sql -c "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'fleet'")
+    [ "$owner" = postbag-backend ] ||
+        fail "the role $owner owns the database fleet. Name another database in $options,
+or run 'postbag-backend init' as that role, or hand the database over. Then run this again.
+    runuser -u postgres -- psql -c 'ALTER DATABASE fleet OWNER TO \"postbag-backend\"'"
+}
+
+# Call this while the workers are stopped.
+check_page_port() {
+    listen=$(option POSTBAG_BACKEND_LISTEN)
+    [ -n "$listen" ] || return 0
+    said=$(/usr/bin/python3 -c '
+import socket, sys
+host, _, port = sys.argv[1].rpartition(":")
+socket.create_server((host.strip("[]") or "127.0.0.1", int(port)),
+                     family=socket.AF_INET6 if ":" in host else socket.AF_INET)
+' "$listen" 2>&1) ||
+        fail "the worker cannot listen on $listen; free that port, or change" \
+            "POSTBAG_BACKEND_LISTEN in $options: $(echo "$said" | tail -n 1)"
+}
+
+# With TLS 1.3, a handshake ends before the broker has judged the client.
+check_worker_certificate() {
+    [ -n "$certificate" ] || return 0
+    said=$(openssl verify -crl_check -CRLfile /etc/mosquitto/crl.pem \
+        -trusted /etc/postbag-ca/ca.pem "$certificate" 2>&1) || true
+    case $said in
+    *'certificate revoked'* | *'0 depth lookup: certificate has expired'*)
+        fail "the worker's certificate is revoked or has expired. Renew it, and run this again:
+    postbag-ca issue backend
+    install -m 640 -g postbag-backend backend.pem $certificate
+    install -m 640 -g postbag-backend backend.key $key && rm backend.pem backend.key"
+        ;;
+    *'CRL has expired'*)
+        fail "/etc/mosquitto/crl.pem has expired; put ca.key and the latest revoked.txt" \
+            "into /etc/postbag-ca, and run this again"
+        ;;
+    esac
+}
+
+# Shakes hands as the worker does.  An MQTT login would take over the worker's session.
+reaches_broker_at() {
+    if is_address "$broker_host"; then flag=-verify_ip; else flag=-verify_hostname; fi
+    said=$(timeout 20 runuser -u postbag-backend -- openssl s_client -brief \
+        -connect "$1:$broker_port" -verify_return_error $flag "$(echo "$broker_host" | tr -d '[]')" \
+        ${authority:+-CAfile "$authority"} ${certificate:+-cert "$certificate"} \
+        ${key:+-key "$key"} </dev/null 2>&1)
+}
+
+check_connection() {
+    read_broker
+    option POSTBAG_BACKEND_BROKER | grep -Eq '^(mqtts|ssl)://' || return 0
+    authority=$(option POSTBAG_BACKEND_CA_FILE)
+    certificate=$(option POSTBAG_BACKEND_CERT_FILE)
+    key=$(option POSTBAG_BACKEND_KEY_FILE)
+    check_worker_certificate
+    if reaches_broker_at "$broker_host"; then return; fi
+    reaches_broker_at 127.0.0.1 ||
+        fail "the worker cannot connect to $broker_host:$broker_port. Make $options agree" \
+            "with the listener in $(files_with '(listener|port)\s'), run" \
+            "'systemctl restart mosquitto', and run this again. OpenSSL reports: $said"
+    warn "$broker_host does not resolve to this server yet, and the worker waits until it does;" \
+        "correct DNS and the firewall, or add '127.0.0.1 $broker_host' to /etc/hosts"
+}
