@@ -260,8 +260,13 @@ void advice_all(const struct plan *p)
         (void)puts(cost_of_mqtt_311);
     (void)printf("\nThe device's topics begin with gw/%s/.\n", p->name);
     if (p->has_receipts)
-        (void)puts("Receipts are on: each message on them stays in the "
-                   "database until the back end\nhas committed it.");
+        (void)printf(
+            "Receipts are on: each message on them stays in the database until "
+            "the back end\nhas committed it. Each receipt costs about 0.6 kB "
+            "of traffic.\nWith receipt_s = %s, steady readings need about %d "
+            "MB a month for receipts.\nA longer receipt_s costs less, but a "
+            "lost message is then resent later.\n",
+            p->is_metered ? "10m" : "1m", p->is_metered ? 3 : 26);
     else
         (void)printf(
             "Receipts are OFF: messages are safe only as far as the broker, "

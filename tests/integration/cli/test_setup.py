@@ -175,6 +175,16 @@ class File(SetupCase):
         self.assertIn("Receipts are on", out)
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
+    def test_setup_names_the_traffic_of_receipts_and_how_to_lower_it(self):
+        self.assertNotIn("MB a month", self.setup("--name", "gw1"))
+        for flags, mb in ((["--remote"], 26), (["--receipts"], 26),
+                          (["--remote", "--metered"], 3)):
+            self.ini = self.path(f"with{flags[-1]}.ini")
+            out = self.setup("--name", "gw1", *flags)
+            interval = options(self.text())["receipt_s"]
+            self.assertRegex(out, f"receipt_s = {interval},.* {mb} MB a month")
+            self.assertIn("A longer receipt_s", out)
+
     def test_commented_out_keep_s_option_is_valid_once_uncommented(self):
         self.setup("--name", "gw1", "--receipts")
         self.assertNotIn("keep_s", options(self.text()))
