@@ -1,5 +1,16 @@
 # SPDX-License-Identifier: MIT
 # The black-box checker (docs/testing.md).
+#
+# - Some seeds imitate a wrong ACL or size limit, in the ways that real brokers
+#   refuse (plan.py).  They fail if allowed messages wait too long.
+# - Half of the seeds that start with receipts use postbag-backend, and the others
+#   use the example back end.  For half of the relays, the proxy adds pauses to the
+#   answers.  The even seeds have the keep_s of `setup --remote`.
+# - About a third of the seeds run on an emulated SD card, beside an application
+#   that commits five times a second.  They fail if its commits wait longer than
+#   progress_model.py allows, not counting the card's stalls.  Alarms and commands
+#   are timed too, once the faults have ended.  `--card poor` puts other seeds on a
+#   card, unless they have a small disk.
 if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
   return()
 endif()
