@@ -4,8 +4,8 @@ import os
 import subprocess
 import sys
 import time
-from pathlib import Path
 
+import parts
 import services
 from outage import Outage
 
@@ -71,9 +71,7 @@ class Restore(Outage):
         self.recovery_cpu_s = self.cpu_s() - cpu_s
 
     def cpu_s(self):
-        return sum(int(ticks) for worker in self.server.workers
-                   for ticks in Path(f"/proc/{worker.pid}/stat").read_text()
-                   .split()[13:15]) / os.sysconf("SC_CLK_TCK")
+        return sum(parts.cpu_s(worker.pid) for worker in self.server.workers)
 
     def faults(self):
         window = int(dict(each.split("=", 1) for each in self.args.option)
@@ -89,5 +87,6 @@ class Restore(Outage):
             "resends per gateway, mean": sum(resends) / len(self.busy),
             "resends per gateway, most": max(resends),
             "seconds to recover": self.seconds,
+            "the same, target": max(60, 2 * self.recovery_cpu_s),
             "workers' CPU seconds to recover": self.recovery_cpu_s,
             "workers' CPU us per usual reading": self.usual_cpu_s * 1e6}
