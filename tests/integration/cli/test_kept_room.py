@@ -67,6 +67,8 @@ class KeptRoom(RelayCase):
         return app.value("SELECT min(seq) - 1 FROM outbox")
 
     def test_partition_of_the_guide_holds_the_week_and_a_backlog(self):
+        """The guide's factor of 1.5 is left out, as it would hide an estimate
+        that is too high."""
         self.port = self.broker().port
         table = list(guide_table())
         self.assertEqual(len(table), 8)
