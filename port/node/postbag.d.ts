@@ -50,7 +50,7 @@ export type Attempt = {
      */
     status?: "rejected" | "failed" | "expired" | undefined;
     /**
-     * The message of the handler's Reject.
+     * The text for the command's sender.
      */
     reason?: string | undefined;
     isTemporary?: boolean | undefined;

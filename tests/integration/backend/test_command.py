@@ -258,6 +258,16 @@ class Short(Case):
             self.assertIn(cause, self.call(*send, *words, code=3))
         self.assertEqual(self.call(*send, "echo", "-m", most), most)
 
+    def test_gateway_rejects_an_oversized_command_and_runs_the_next(self):
+        broker = self.broker()
+        self.start("run", broker.uri(), "--max-command=200000")
+        self.relay("a", broker.uri(), []).wait_err("subscribed")
+        send = "send", "--timeout=15", "a", "echo", "-m"
+        for form in [], ["--structured"]:
+            self.assertIn("payload is larger than max_payload",
+                          self.call(*send, "x" * 100000, *form, code=3))
+        self.assertEqual(self.call(*send, "small"), "small")
+
     def test_crash_loses_no_message_and_a_dead_letter_can_be_retried(self):
         broker = self.broker()
         run = "run", broker.uri(), "--handler=app:handle"
