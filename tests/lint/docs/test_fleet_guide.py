@@ -216,6 +216,10 @@ class Fleet(Case):
 
     def revoke_ten_in_a_loop(self):
         shell = self.server.shell
+        # With this, a slow machine reaches systemd's limit on starts too.
+        shell.save("/etc/systemd/system/mosquitto.service.d/limit.conf",
+                   "[Unit]\nStartLimitIntervalSec=1h\n")
+        shell.run("systemctl daemon-reload")
         shell.run("seq -f old%g 10 | xargs -n1 postbag-ca issue")
         shell.run("seq -f old%g 10 | xargs -n1 postbag-ca revoke")
         shell.run("systemctl is-active mosquitto")
