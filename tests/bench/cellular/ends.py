@@ -17,6 +17,7 @@ import re
 import socket
 import sqlite3
 import subprocess
+import sys
 import threading
 import time
 import zlib
@@ -185,6 +186,43 @@ require_certificate true
         )
 
 
+class BackEnd(End):
+    """A worker of postbag-backend beside the server's broker."""
+
+    def __init__(self, link):
+        self.run(
+            link.server,
+            "backend.log",
+            "env",
+            f"PYTHONPATH={DIST.parent / 'backend'}",
+            sys.executable,
+            *"-B -m postbag_backend run mqtt://127.0.0.1:1883".split(),
+        )
+        # An earlier message would be resent, and add to the bill.
+        if not wait_for(lambda: "subscribed" in self.log.read_text(), 120):
+            self.stop()
+            raise TimeoutError("the back end has not subscribed")
+
+
+def add_remote(ini, file):
+    """Adds the options that `postbag setup --remote` writes."""
+    ini.read_dict(
+        {
+            "postbag": {
+                "receipt_topic": "gw/7/receipts",
+                "receipt_topics": "gw/7/#",
+                "receipt_s": "10m" if file == "cellular" else "1m",
+                "keep_s": "7d",
+            },
+            "consumer postbag": {
+                "filter": "gw/7/postbag/do/+",
+                "identity": "id",
+                "reply_priority": 1,
+            },
+        }
+    )
+
+
 class Bridge(End):
     """A mosquitto bridge with default settings and an unlimited queue."""
 
@@ -225,7 +263,7 @@ topic gw/7/cmd/# in 1
 class Postbag(End):
     """A Postbag relay. `file` names its configuration file in port/dist. If
     `file` is "default", the relay uses the default options, except that its
-    replies are urgent.
+    replies are urgent. With `remote`, the relay needs a BackEnd.
 
     PERIODS lists the intervals that determine the relay's data use. Each
     interval is divided by `speed`, to shorten a measurement.
@@ -235,9 +273,10 @@ class Postbag(End):
         ("mqtt", "keepalive_s", "60s"),
         ("postbag", "health_interval_s", "5m"),
         ("postbag", "batch_wait_ms", None),
+        ("postbag", "receipt_s", None),
     )
 
-    def __init__(self, link, speed, command, file, options):
+    def __init__(self, link, speed, command, file, options, remote=False):
         self.link, self.command = link, command
         ini = configparser.ConfigParser(interpolation=None)
         if file == "default":
@@ -273,6 +312,8 @@ class Postbag(End):
             key_file="../client.key",
         )
         ini["consumer commands"]["exec"] = "/bin/cat"
+        if remote:
+            add_remote(ini, file)
         for name, value in options.items():
             section, _, key = name.rpartition(".")
             ini[section or "postbag"][key] = str(value)

@@ -24,6 +24,10 @@ def bill(who, every_s):
     return f"bill,{who},lte-m,every_s={every_s},speed=3"
 
 
+def remote_bill(who, every_s=60):
+    return f"{bill(who, every_s)},remote=1"
+
+
 def reconnect(who):
     return f"reconnect,{who},lte-m"
 
@@ -32,6 +36,10 @@ def cases():
     """Yields the standard cases, the longest first."""
     for who in ("bridge", "default", "production", "cellular"):
         yield from (bill(who, 0), bill(who, 60))
+    for who in ("production", "cellular"):
+        yield from (remote_bill(who, 0), remote_bill(who))
+    for interval in ("10m", "30m"):
+        yield f"{remote_bill('production')},receipt_s={interval}"
     for who, outage in (("default", "route"), ("cellular", "silent")):
         yield from windows(who, outage) + windows("bridge", outage)
     for profile in reversed(PROFILES):
@@ -98,8 +106,9 @@ def losses(results):
 def panels(results):
     pair = ("default", "bridge")
     yield "MB a month, for a reading each minute", {
-        who: results[bill(who, 60)]["mb"]
-        for who in ("cellular", "production", "bridge")
+        "metered": results[remote_bill("cellular")]["mb"],
+        "remote": results[remote_bill("production")]["mb"],
+        "bridge": results[bill("bridge", 60)]["mb"],
     }
     yield "kB for a reconnect", {
         who: results[reconnect(who)]["again"] / 1000
@@ -115,7 +124,12 @@ def panels(results):
 
 def chart(results):
     """Returns the chart as SVG text."""
-    names = {"bridge": "mosquitto bridge", "default": "Postbag's defaults"}
+    names = {
+        "bridge": "mosquitto bridge",
+        "default": "Postbag's defaults",
+        "metered": "--remote --metered",
+        "remote": "--remote",
+    }
     parts = []
     for n, (title, bars) in enumerate(panels(results)):
         x, y = 16 + n % 2 * 370, 26 + n // 2 * 5 * ROW
