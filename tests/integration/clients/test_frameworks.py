@@ -34,7 +34,7 @@ for n in range({COUNT}):
         with contextlib.suppress(KeyError):
             record(f"bad{{n}}", dict(n=-1))
 """
-NAME = "## Learn the device's name"
+NAME = "## Learn the gateway's name"
 FAIL = "    if name.startswith('bad'): raise KeyError\n"
 
 
