@@ -57,9 +57,13 @@ static int guess_keep_s(const struct dest *d, int64_t *out)
 }
 
 /* Reads a destination's row.  `epoch` is that of the destination's last relay. */
-static int read_row(
-    struct db *db, const char *dest, int64_t epoch, struct stored *out)
+static int read_row(const struct retention *r, const char *dest, int64_t epoch,
+    struct stored *out)
 {
+    struct db *db = r->lease->db;
+    /* A relay that has its own values must not mistake a guess for a stored row. */
+    int is_known = r->lease->is_owner && strcmp(dest, r->lease->dest) == 0 &&
+                   (r->config->keep_s != 0 || r->config->keep_rows != 0);
     int64_t *v = out->values;
     int found = has_table(db);
 
@@ -69,7 +73,7 @@ static int read_row(
             SQL_TEXT(dest), SQL_TO(v), SQL_TO(v + 1), SQL_TO(v + 2),
             SQL_TO(v + 3), SQL_TO(v + 4), SQL_TO(v + 5),
             SQL_TO(&out->receipt_inherit), SQL_TO(&out->epoch));
-    if (found == 0 || found == POSTBAG_ECORRUPT)
+    if (!is_known && (found == 0 || found == POSTBAG_ECORRUPT))
         found = guess_keep_s(&(struct dest){db, dest}, &v[KEEP_S]);
     for (int i = 0; i < KEEP_OPTIONS; i++)
         if (v[i] < 0 || v[i] > UINT32_MAX ||
@@ -120,7 +124,7 @@ int postbag__retention_read(struct retention *r)
         struct stored row = {0};
 
         err = read_row(
-            l->db, postbag__col_string(&s, 0), postbag__col_i64(&s, 1), &row);
+            r, postbag__col_string(&s, 0), postbag__col_i64(&s, 1), &row);
         if (err != POSTBAG_OK)
             break;
         if (postbag__col_i64(&s, 2)) {
@@ -173,7 +177,7 @@ int postbag__retention_step(struct retention *r, int64_t now_us)
 
     if (r->is_saved || now_us < r->retry_us)
         return POSTBAG_OK;
-    int err = read_row(l->db, l->dest, l->epoch - 1, &old);
+    int err = read_row(r, l->dest, l->epoch - 1, &old);
     const struct stored row = wanted_row(r, &old);
     if (err == POSTBAG_OK && memcmp(&row, &old, sizeof(row)) != 0)
         err = write_row(l, &row);

@@ -133,6 +133,36 @@ CASE(test_kept_messages_stay_for_a_week_if_the_table_is_lost)
     assert_int_equal(messages_after(b, 200), LEFT);
 }
 
+/* Leaves the database as release 0.8.0 would, and starts the service again. */
+static void upgrade(struct bench *b, struct postbag_config options)
+{
+    deliver(&b->r, options);
+    sql_run(b->w.t.app, "DROP TABLE outbox_retention");
+    start(&b->r, options);
+}
+
+CASE(test_week_of_an_upgraded_service_applies_after_a_long_outage)
+{
+    upgrade(b, OPTIONS(.keep_s = 7 * DAY_S));
+    assert_int_equal(messages_after(b, 8 * DAY_S), LEFT);
+    deliver(&b->r, OPTIONS(.receipt_inherit = 1));
+    assert_true(messages_after(b, 0) >= ROWS);
+}
+
+CASE(test_upgraded_service_with_receipt_inherit_can_delete_its_line)
+{
+    upgrade(b, OPTIONS(.keep_s = DAY_S, .receipt_inherit = 1));
+    start(&b->r, OPTIONS(.receipt_inherit = 1));
+    assert_int_equal(messages_after(b, 0), LEFT);
+}
+
+CASE(test_upgraded_service_with_keep_rows_inherits_no_week)
+{
+    upgrade(b, OPTIONS(.keep_rows = 600, .receipt_inherit = 1));
+    relay_put(&b->r, "t", ROWS);
+    assert_in_range(messages_after(b, 0), 600, 600 + 256);
+}
+
 CASE(test_relay_works_if_the_application_has_a_table_of_that_name)
 {
     sql_run(b->w.t.app, "CREATE TABLE outbox_retention(x)");
