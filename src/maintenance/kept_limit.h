@@ -12,8 +12,14 @@
 
 #include "disk/disk.h"
 
+/* The result of the last sample of the log's rows.  Start with all zeros. */
+struct kept_sample {
+    int64_t middle;   /* the seq in the middle of the log at that time */
+    int64_t overhead; /* a row's file space beyond its topic and payload */
+};
+
 /* Estimates how many kept rows must go.  That is 0 if the free space is unknown. */
-POSTBAG_CHECK int postbag__kept_excess(
-    const struct disk_space *space, int64_t *rows_out);
+POSTBAG_CHECK int postbag__kept_excess(const struct disk_space *space,
+    struct kept_sample *sample, int64_t *rows_out);
 
 #endif

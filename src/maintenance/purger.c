@@ -7,7 +7,6 @@
 #include "base/error.h"
 #include "base/lesser.h"
 #include "db/write_turn.h"
-#include "maintenance/kept_limit.h"
 
 enum {
     /* A pause between steps, so that other writers get the lock. */
@@ -143,7 +142,8 @@ static int purge_early(struct purger *p, int64_t now_us, struct purge *next)
     struct meter_problem *early = &p->shared->meter.purged_early;
     int is_full = p->space->must_yield;
     int64_t rows = next->max_rows;
-    int err = is_full ? POSTBAG_OK : postbag__kept_excess(p->space, &rows);
+    int err = is_full ? POSTBAG_OK
+                      : postbag__kept_excess(p->space, &p->sample, &rows);
 
     if (err != POSTBAG_OK || rows == 0)
         return err;

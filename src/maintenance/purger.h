@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "disk/disk.h"
+#include "maintenance/kept_limit.h"
 #include "maintenance/purge_pace.h"
 #include "outbox/purge_store.h"
 #include "outbox/retention.h"
@@ -41,6 +42,7 @@ struct purger {
      * is not that full.  The pause between tries grows with the time since then. */
     int64_t stuck_us;
     int64_t tried_us;
+    struct kept_sample sample;
     struct log_limit log_limit;
     struct purge_pace
         pace; /* the caller reports commits and checkpoints to `pace` */

@@ -353,6 +353,32 @@ CASE(test_delivered_rows_are_purged_early_to_make_space_for_large_messages)
     }
 }
 
+/* Returns how many pages the relay has read from its files since the last call. */
+static int pages_read(struct bench *b)
+{
+    int pages = 0;
+    int peak = 0;
+
+    assert_ok(sqlite3_db_status(
+        b->r.e.db.handle, SQLITE_DBSTATUS_CACHE_MISS, &pages, &peak, 1));
+    return pages;
+}
+
+CASE(test_idle_relay_does_not_keep_reading_its_kept_messages)
+{
+    b->r.options.keep_s = 86400;
+    start_on_disk(b, 32 * MIB)->out->auto_settle = 1;
+    for (int i = 0; i < 80; i++) {
+        assert_ok(put(b, 60000));
+        relay_run_ms(&b->r, 100);
+    }
+    relay_run_ms(&b->r, 20000);
+    assert_true(pages_read(b) > 0);
+    relay_run_ms(&b->r, 60000);
+    assert_in_range(pages_read(b), 0, 100);
+    assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM outbox"), 80);
+}
+
 CASE(test_large_puts_resume_after_an_outage_filled_the_disk)
 {
     b->r.options.max_payload = LARGE_BYTES;
