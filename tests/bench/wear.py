@@ -12,13 +12,14 @@ import functools
 import pathlib
 import re
 import sqlite3
+import sys
 import tempfile
 import time
 
 import rig
 from flash import together
-from lab import POSTBAG, WARM, Row
-from targets import run
+from lab import POSTBAG, WARM, Broker, Row
+from targets import ROOT, run
 
 PAUSE_S = 10
 # Linux's default writeback interval. The benchmark forces a writeback at this
@@ -60,6 +61,21 @@ def by_default(lab, db, ini):
 def by_setup(lab, db, ini):
     run(POSTBAG, "setup", lab.broker.uri(), "--offline", "--db", db,
         "--config", ini, "--name", ini.parent.name)
+
+
+def with_remote(lab, db, ini):
+    """Uses the name in bench_work's topic, and starts a back end. Its own
+    broker keeps the other cases' messages from that back end."""
+    broker = Broker(ini.parent)
+    lab.callback(broker.clean_up)
+    worker = rig.Process(
+        ini.parent, "worker",
+        [sys.executable, "-B", "-m", "postbag_backend", "run",
+         f"mqtt://127.0.0.1:{broker.port}"],
+        env={"PYTHONPATH": f"{ROOT}/port/backend"}, cwd=ini.parent)
+    lab.callback(worker.clean_up)
+    run(POSTBAG, "setup", broker.uri(), "--offline", "--remote", "--db", db,
+        "--config", ini, "--name", "gw1")
 
 
 def with_late_cursor(lab, db, ini):
@@ -133,11 +149,14 @@ def rows(lab):
         return Row(name, total, alone and f"the state alone: {alone:.0f} B",
                    **bound)
 
-    tuned, *figures = together(case("noatime,lazytime", with_late_cursor), *(
-        case(options, *configure, page=page)
-        for options in ("noatime", "noatime,lazytime")
-        for how, page in ((by_default, 4096), (by_setup, 1024))
-        for configure in ([how], [])))
+    tuned, remote, lazy_remote, *figures = together(
+        case("noatime,lazytime", with_late_cursor),
+        case("noatime", with_remote, page=1024),
+        case("noatime,lazytime", with_remote, page=1024),
+        *(case(options, *configure, page=page)
+          for options in ("noatime", "noatime,lazytime")
+          for how, page in ((by_default, 4096), (by_setup, 1024))
+          for configure in ([how], [])))
     default, setup, lazy, lazy_setup = zip(figures[::2], figures[1::2])
     yield row("device bytes, a message every 10 s, defaults", default)
     yield row("the same after setup", setup)
@@ -147,3 +166,5 @@ def rows(lab):
     yield row("with lazytime, after setup", lazy_setup)
     yield Row("the same with ack_delay_ms 60 s", tuned, most=13000,
               held_by="the writeback of the -shm file")
+    yield Row("after setup --remote", remote)
+    yield Row("with lazytime, after setup --remote", lazy_remote)
