@@ -17,7 +17,8 @@ class Herd(Outage):
         would add to PostgreSQL's CPU time."""
         args, counts = self.args, self.crowd.counts
         before, self.began = self.cpu_s(), time.time()
-        self.readings += args.stand_ins * args.backlog
+        total = args.stand_ins * args.backlog
+        self.readings += total
         self.network.recover()
         self.crowd.each(args.spread, StandIn.connect, args.backlog)
 
@@ -26,7 +27,9 @@ class Herd(Outage):
                 self.behind.append(self.server.is_behind())
             self.gateways[-1].put("alarm", [time.time()], 2)
             self.alarms += 1
-            return counts["confirmed"] == args.stand_ins * args.backlog
+            # A few last questions wait for receipt_s, beside idle workers.
+            return (counts["sends"] >= total
+                    and counts["confirmed"] >= 0.99 * total)
         self.wait(step, "the stand-ins' receipts", 1)
         self.spent = {name: seconds - before[name]
                       for name, seconds in self.cpu_s().items()}
