@@ -17,7 +17,7 @@ from postbag_backend.store import recovery, schema
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
-from test_restores import MockBoard, OnPostgresql, OnSqlite, Server
+from test_restores import HOUR_MS, MockBoard, OnPostgresql, OnSqlite, Server
 
 
 class AwkwardMockBoard(MockBoard):
@@ -143,9 +143,60 @@ class Rules(Server):
             with self.assertNoLogs("postbag_backend"):
                 a.send()
                 self.beat()
-            self.recover()
             self.assertEqual(self.last_break(), ends[-1])
         self.assertEqual((self.missing(a), self.problems()["a"]), (set(), []))
+
+    def test_recover_trusts_no_seal_that_it_cannot_check(self):
+        a = self.board("a")
+        self.recover()
+        self.back_up()
+        a.send(5)
+        self.load_backup()
+        self.forbid_the_seal()
+        self.assertIn("cannot write the database's seal", self.ask("recover"))
+
+    def test_unreadable_seal_makes_no_question_a_dead_letter(self):
+        a = self.board("a")
+        self.sql("DROP TABLE postbag_seal")
+        a.send()
+        self.assertEqual(self.problems(), {"a": []})
+        self.assert_breaks(1)
+
+    def test_drops_ahead_of_the_floor_explain_their_gap_after_a_break(self):
+        a = self.board("a")
+        a.skip(5)
+        a.restart()
+        a.deliver([a.put()], floor=3)
+        self.fail_over()
+        a.send()
+        a.report()
+        self.assertEqual(self.problems(), {"a": []})
+
+    def test_workers_that_start_long_after_recover_find_no_new_break(self):
+        a = self.board("a")
+        self.back_up(HOUR_MS)
+        self.load_backup()
+        self.ask("recover")
+        for table, column in ("break", "noted_ms"), ("recovery", "started_ms"):
+            self.sql(f"UPDATE postbag_{table} SET {column} = {column} - ?",
+                     HOUR_MS // 2)
+        self.start_worker()
+        self.work()
+        self.call("recover", "--timeout=0.001")
+        self.assertEqual(len(a.asked_since), 1)
+
+    def test_break_during_a_resend_does_not_shorten_it(self):
+        a = self.board("a")
+        self.fail_over()
+        a.report()
+        a.send()
+        self.lose(a)
+        a.send()
+        self.ask("recover")
+        a.answer(*self.step())
+        self.fail_over()
+        self.recover()
+        self.assertEqual(*a.asked_since)
 
     def test_observer_and_readers_leave_the_seal_alone(self):
         self.sql("DELETE FROM postbag_seal")

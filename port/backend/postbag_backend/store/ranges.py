@@ -17,6 +17,11 @@ def merge(ranges: Iterable[Range]) -> list[Range]:
     return merged
 
 
+def size(ranges: list[Range]) -> int:
+    """How many numbers the list has."""
+    return sum(high - low + 1 for low, high in ranges)
+
+
 def common(ranges: list[Range], others: list[Range]) -> list[Range]:
     """The numbers that are in both lists."""
     both = []
