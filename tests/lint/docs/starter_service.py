@@ -23,12 +23,21 @@ def reloads_without_procps(shell):
 
 
 def recreates_only_its_own_folder(shell):
-    for folder in ("/var/lib/postbag", "/var/lib/firmware", "/srv/postbag",
-                   "/data/postbag"):
+    shell.run("mount -t tmpfs tmpfs /srv")
+    for folder in "/var/lib/postbag", "/var/lib/firmware", "/srv/postbag":
         use(shell, folder)
         shell.run(f"test ! -e /data && rm -rf {folder} && {RESTART}")
         modes = shell.output(f"stat -c %U:%a {folder} {folder}/gateway.db")
         assert modes.split() == ["firmware:700", "firmware:600"], modes
+
+
+def waits_for_a_partition_that_a_script_mounts(shell):
+    use(shell, "/data/postbag")
+    shell.run(f"mkdir /data && ! {RESTART} && test ! -e /data/postbag")
+    shell.run(f"mount -t tmpfs tmpfs /data && {RESTART}")
+    modes = shell.output("stat -c %U:%a /data/postbag /data/postbag/*.db")
+    assert modes.split() == ["firmware:700", "firmware:600"], modes
+    shell.run("systemctl stop firmware && umount /data")
 
 
 def starts_without_a_partition_that_it_does_not_use(shell):
@@ -48,5 +57,6 @@ def waits_for_its_own_partition(shell):
 
 
 CHECKS = (reloads_without_procps, recreates_only_its_own_folder,
+          waits_for_a_partition_that_a_script_mounts,
           starts_without_a_partition_that_it_does_not_use,
           waits_for_its_own_partition)
