@@ -45,8 +45,12 @@ check_name() {
     file=$(grep -s -m 1 '^certfile ' $broker_file | tr -d '\r' | cut -d' ' -f2-)
     [ -f "$file" ] || return 0
     if is_address "$1"; then flag=-checkip; else flag=-checkhost; fi
-    openssl x509 -in "$file" -noout $flag "$1" | grep -q 'does match' ||
+    # Any listener may serve the name.
+    grep -EhRs --include='*.conf' '^\s*certfile\s' /etc/mosquitto | tr -d '\r' |
+        while read -r _ path; do openssl x509 -in "$path" -noout $flag "$1" 2>&1 || true; done |
+        grep -q 'does match' ||
         fail "$file is not valid for $1, so gateways cannot connect to that name.
+To upgrade a server that works, run this again with the name in that certificate.
 If no gateway uses the old name, change it with these commands, and run this again:
     postbag-ca issue $1
     install -m 640 -g mosquitto -t /etc/mosquitto/certs $1.pem $1.key && rm $1.pem $1.key
@@ -57,11 +61,11 @@ If no gateway uses the old name, change it with these commands, and run this aga
 }
 
 check_owner() {
-    owner=$(sql -c "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'fleet'")
-    [ "$owner" = postbag-backend ] ||
+    owner=$(database_owner)
+    [ "$owner" = "$(worker_role)" ] ||
         fail "the role $owner owns the database fleet. Name another database in $options,
 or run 'postbag-backend init' as that role, or hand the database over. Then run this again.
-    runuser -u postgres -- psql -c 'ALTER DATABASE fleet OWNER TO \"postbag-backend\"'"
+    runuser -u postgres -- psql -c 'ALTER DATABASE fleet OWNER TO \"$(worker_role)\"'"
 }
 
 # Call this while the workers are stopped.
@@ -78,17 +82,20 @@ socket.create_server((host.strip("[]") or "127.0.0.1", int(port)),
             "POSTBAG_BACKEND_LISTEN in $options: $(echo "$said" | tail -n 1)"
 }
 
-# With TLS 1.3, a handshake ends before the broker has judged the client.
+refuse_worker_certificate() {
+    fail "the worker's certificate $1. Renew it, and run this again:
+    postbag-ca issue backend
+    install -m 640 -g postbag-backend backend.pem $certificate
+    install -m 640 -g postbag-backend backend.key $key && rm backend.pem backend.key"
+}
+
 check_worker_certificate() {
     [ -n "$certificate" ] || return 0
     said=$(openssl verify -crl_check -CRLfile /etc/mosquitto/crl.pem \
         -trusted /etc/postbag-ca/ca.pem "$certificate" 2>&1) || true
     case $said in
     *'certificate revoked'* | *'0 depth lookup: certificate has expired'*)
-        fail "the worker's certificate is revoked or has expired. Renew it, and run this again:
-    postbag-ca issue backend
-    install -m 640 -g postbag-backend backend.pem $certificate
-    install -m 640 -g postbag-backend backend.key $key && rm backend.pem backend.key"
+        refuse_worker_certificate "is revoked or has expired"
         ;;
     *'CRL has expired'*)
         fail "/etc/mosquitto/crl.pem has expired; put ca.key and the latest revoked.txt" \
@@ -98,12 +105,24 @@ check_worker_certificate() {
 }
 
 # Shakes hands as the worker does.  An MQTT login would take over the worker's session.
-reaches_broker_at() {
+shakes_hands_at() {
     if is_address "$broker_host"; then flag=-verify_ip; else flag=-verify_hostname; fi
     said=$(timeout 20 runuser -u postbag-backend -- openssl s_client -brief \
         -connect "$1:$broker_port" -verify_return_error $flag "$(echo "$broker_host" | tr -d '[]')" \
-        ${authority:+-CAfile "$authority"} ${certificate:+-cert "$certificate"} \
-        ${key:+-key "$key"} </dev/null 2>&1)
+        ${authority:+-CAfile "$authority"} ${key:+-key "$key"} ${2:+"$2"} \
+        ${certificate:+-cert "$certificate" -cert_chain "$certificate"} </dev/null 2>&1)
+}
+
+# With TLS 1.3, a handshake ends before the broker has judged the client.
+reaches_broker_at() {
+    shakes_hands_at "$1" -tls1_2 && return
+    case $said in
+    *'alert protocol version'*) shakes_hands_at "$1" ;;
+    *'alert unknown ca'* | *'alert decrypt error'*)
+        refuse_worker_certificate "is not from the broker's CA"
+        ;;
+    *) return 1 ;;
+    esac
 }
 
 check_connection() {
@@ -120,4 +139,19 @@ check_connection() {
             "'systemctl restart mosquitto', and run this again. OpenSSL reports: $said"
     warn "$broker_host does not resolve to this server yet, and the worker waits until it does;" \
         "correct DNS and the firewall, or add '127.0.0.1 $broker_host' to /etc/hosts"
+}
+
+# A unit counts as started before its program has read the options and loaded the handler.
+check_units() {
+    sleep 5
+    for unit in $1; do
+        # On a busy server, the program may still be loading.
+        for _ in $(seq 20); do
+            grep -qs '^State:\s[RDZ]' "/proc/$(systemctl show -P MainPID "$unit")/status" || break
+            sleep 1
+        done
+        systemctl --quiet is-active "$unit" ||
+            fail "$unit exits; correct this, and run 'systemctl restart $unit':
+$(journalctl -q -o cat -n 5 -u "$unit")"
+    done
 }

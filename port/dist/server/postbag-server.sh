@@ -62,6 +62,11 @@ running_units() {
         'postbag-backend@*' 'postbag-backend-push@*' | cut -d' ' -f1 | paste -sd' '
 }
 
+start_units() {
+    # shellcheck disable=SC2086
+    [ -z "${stopped-}" ] || systemctl start $stopped
+}
+
 as_postgres() {
     env -i -C / PATH="$PATH" LC_ALL=C runuser -u postgres -- "$@"
 }
@@ -78,6 +83,22 @@ uses_local_database() {
     [ -z "$(option 'PG(HOST|HOSTADDR|PORT|SERVICE)')" ] &&
         option POSTBAG_BACKEND_DB | grep -Ev '[?&](host|hostaddr|port|dbname|service)=[^/]' |
         grep -Eqx 'postgres(ql)?://([^/]*@)?(localhost|127\.0\.0\.1)?(:5432)?/fleet(\?.*)?'
+}
+
+# Prints the role that the worker logs in as.
+worker_role() {
+    role=
+    if [ -e $options ]; then
+        role=$(option POSTBAG_BACKEND_DB |
+            sed -En 's/.*[?&]user=([^&]*).*/\1/p; s|^\w+://([^:/@]*)[^/]*@.*|\1|p')
+        role=${role:-$(option PGUSER)}
+    fi
+    echo "${role:-postbag-backend}"
+}
+
+# Prints nothing if the database does not exist.
+database_owner() {
+    sql -c "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'fleet'"
 }
 
 need_local_database() {

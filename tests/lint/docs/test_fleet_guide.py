@@ -460,6 +460,7 @@ class Upgrade(Case):
 
         shell.run(INSTALL.replace(machines.SOURCE, "/root/old"))
         self.dose(4)
+        shell.run("postbag-restore .")
 
     def breaks(self):
         return set(self.sql("TABLE postbag_break").splitlines())

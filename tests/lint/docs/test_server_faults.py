@@ -6,6 +6,8 @@ import test_fleet_guide as guide
 from test_fleet_guide import BACKUPS, INSTALL, NEW_SERVER, WORKER
 
 CRON = "env -i PATH=/usr/bin:/bin /usr/local/bin/"
+OPTIONS = "/etc/postbag-backend/main.env"
+BACK_UP = f"postbag-backup && mv {BACKUPS}/*Z backup"
 NEW = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 
 
@@ -40,6 +42,31 @@ class Install(Case):
     def test_revoked_worker(self):
         self.shell.run(f"{INSTALL} && postbag-ca revoke backend")
         self.assert_printed_commands_repair("certificate is revoked")
+
+    def test_worker_of_another_authority(self):
+        self.shell.run(f"{INSTALL} && env -C /etc/postbag-backend {NEW} -subj"
+                       " /CN=backend -keyout backend.key -out backend.pem &&"
+                       " chmod 640 /etc/postbag-backend/backend.key")
+        self.assert_printed_commands_repair("not from the broker's CA")
+
+    def test_upgrade_with_a_second_listener_and_more_units(self):
+        shell = self.shell
+        shell.run(f"{INSTALL} && cd /etc/mosquitto/certs && postbag-ca issue"
+                  " db.example.com && chown mosquitto db.* && cd")
+        shell.run("cd /etc/mosquitto/conf.d && sed -n 's/8883/8884/;"
+                  " s/broker.ex/db.ex/; /^listener/,/^require/p' postbag.conf"
+                  " >second.conf && echo tls_version tlsv1.3 >>postbag.conf"
+                  " && systemctl restart mosquitto && cd /etc/postbag-backend")
+        shell.run("sed /LISTEN/d main.env >two.env && { grep _DB main.env;"
+                  " echo PUSH_URL=http://127.0.0.1:9; } >push.env")
+        shell.run("systemctl start postbag-backend@two"
+                  " postbag-backend-push@push")
+        with self.subTest("the second listener's name"):
+            self.assertRegex(shell.output(INSTALL.replace("broker.", "db.")),
+                             "Installed, and restarted.*@push.*@two")
+        shell.run("echo POSTBAG_BACKEND_HANDLER=absent:handle >>two.env")
+        self.assert_refused(INSTALL, "No module named 'absent'")
+        shell.run("systemctl is-active postbag-backend-push@push")
 
     def test_listener_without_certificates(self):
         self.shell.save("/etc/mosquitto/conf.d/own.conf", "listener 1883\n")
@@ -115,6 +142,70 @@ class Backup(Case):
         shell.run("sed -i s,///fleet,//db.example.com/fleet,"
                   " /etc/postbag-backend/main.env")
         self.assert_refused("postbag-backup", "only the local database")
+
+    def test_pruning_keeps_the_useful_backups(self):
+        shell = self.shell
+        shell.run(f"{INSTALL} && mount -m -t tmpfs -o size=5m tmpfs {BACKUPS}"
+                  f" && cd {BACKUPS}")
+        week = [f"2001-01-0{day}T033000Z" for day in range(1, 7)]
+        for extra in "2999-01-01T033000Z", "2001-01-06T120000Z":
+            with self.subTest(extra):
+                shell.run(f"rm -rf ./*Z && mkdir {extra} {' '.join(week)}"
+                          " && postbag-backup")
+                self.assertEqual(self.backups()[:-1], week)
+
+        # One more backup fits, and hard links hold the others.
+        shell.run(f"mv {self.backups()[-1]} .held && rm -r ./*Z")
+        for name in week:
+            shell.run(f"cp -al .held {name}")
+        shell.run("fallocate -l $((4608 - 3 * $(du -sk .held | cut -f1)))K"
+                  " .filler && postbag-backup")
+        self.assertEqual(self.backups()[:-1], week[1:])
+
+    def test_failed_restore_leaves_the_server_running(self):
+        shell = self.shell
+        shell.run("cd /var/lib && systemctl stop 'postgresql*' && mv"
+                  " postgresql old &&"
+                  " mount -m -t tmpfs -o size=2g tmpfs postgresql && cp"
+                  " -aT old postgresql && systemctl start postgresql && cd")
+        shell.run(f"{INSTALL} && systemctl start postbag-backend@main")
+        self.sql("CREATE TABLE wide AS SELECT repeat('x', 1000)"
+                 " FROM generate_series(1, 50000)")
+        shell.run(BACK_UP)
+        with self.subTest("a client prevents the swap"):
+            shell.run("systemd-run -u client --uid postbag-backend"
+                      " psql fleet -c 'SELECT pg_sleep(900)'")
+            self.assert_refused("postbag-restore backup", "other clients")
+            self.assertEqual(shell.output(WORKER), "active")
+
+        # The first restore runs short while it loads.
+        for free_mb in 1030, 40:
+            with self.subTest(free_mb=free_mb):
+                shell.run("mount -o remount,size=$(($(df -B1 --output=used"
+                          f" /var/lib/postgresql | sed 1d) + {free_mb}000000))"
+                          " /var/lib/postgresql")
+                self.assert_refused("postbag-restore backup", "no room")
+                self.assertNotIn("fleet_", self.sql("TABLE pg_database"))
+                self.assertEqual(shell.output(WORKER), "active")
+
+    def test_restore_with_own_role_local_broker_and_linked_authority(self):
+        shell = self.shell
+        shell.run(INSTALL)
+        self.sql("CREATE ROLE app LOGIN PASSWORD 'secret';"
+                 r' REASSIGN OWNED BY \"postbag-backend\" TO app')
+        shell.run(f"sed -i s,///fleet,//app:secret@localhost/fleet, {OPTIONS}"
+                  " && systemctl start postbag-backend@main")
+        shell.until("curl -s -w ' %{http_code}' localhost:8080/ready", "200")
+        shell.run(f"sed -i s,mqtts:.*,mqtt://localhost:1883, {OPTIONS} &&"
+                  " mv /etc/postbag-ca /opt && ln -s /opt/postbag-ca /etc &&"
+                  f" {BACK_UP}")
+        with self.subTest("the same server"):
+            shell.run("postbag-restore backup && postbag-backend status")
+        shell.run("systemctl stop postbag-backend@main && rm -r /etc/postbag*")
+        self.sql("DROP DATABASE fleet", "postgres")
+        with self.subTest("a new server"):
+            shell.run(f"{NEW_SERVER.strip()} && postbag-backend status")
+        shell.run("rm -r /opt/postbag-ca && postbag-ca issue gw1")
 
     def test_restore_after_install_and_after_a_failure(self):
         self.shell.run(INSTALL)
