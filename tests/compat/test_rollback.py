@@ -332,7 +332,7 @@ class SmallDisk030(SmallDisk):
     version = "0.3.0"
     frees_spare_file = False
     # The file grows page by page to about half of the disk. After a kill
-    # midway, this release needs the manual step of CHANGELOG.md.
+    # midway, this release stalls until the user deletes the spare file.
     grown_bytes = DISK_BYTES * 15 // 32
 
 
