@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import uuid
 from pathlib import Path
@@ -23,6 +24,7 @@ from test_fs_cut import MIB, run
 SCRIPT = Path(__file__).resolve().parents[3] / "boards/power-cuts"
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 ASKS = "Cut the power now"
+SWITCH = ("--switch", f"echo {shlex.quote(ASKS)}; read done")
 
 
 class BoardCuts(unittest.TestCase):
@@ -87,8 +89,7 @@ class BoardCuts(unittest.TestCase):
             self.data / "other")
 
     def test_card_that_honours_flushes_passes_20_cuts(self):
-        self.expect(0, r"cut 20 of 20: .*\nPASSED.* 13\.9 %",
-                    "--switch", f"echo {shlex.quote(ASKS)}; read done", "20")
+        self.expect(0, r"cut 20 of 20: .*\nPASSED.* 13\.9 %", *SWITCH, "20")
         self.assertEqual(os.listdir(self.data), ["lost+found"])
 
     def test_cuts_by_hand_pass_with_the_storage_flags(self):
@@ -109,6 +110,19 @@ class BoardCuts(unittest.TestCase):
     def test_lost_connection_is_not_a_cut(self):
         self.expect(2, "no cut during the writes", "1",
                     on_request=self.end_writer)
+
+    def test_switch_that_cuts_an_idle_card_is_not_counted(self):
+        def cut_late():
+            self.end_writer()
+            time.sleep(5)  # The script asks the board every second.
+            self.cut()
+        self.expect(2, "no cut during the writes", *SWITCH, "1",
+                    on_request=cut_late)
+
+    def test_login_that_fails_with_1_does_not_blame_the_card(self):
+        self.login[-1] = ("case $0 in *verify*) exit 1;; esac; "
+                          + self.login[-1])
+        self.expect(2, "no verdict: .* verify", "1")
 
     def test_writes_leave_a_third_of_the_free_space(self):
         self.ignore_flushes()
