@@ -62,9 +62,9 @@ class Flood(Harm):
 
 
 class Creep(Harm):
-    """the workers are always too slow for the stand-ins' readings"""
-    DEFAULTS = Harm.DEFAULTS | {"seconds": 360}
-    LOAD = 1.2
+    """the workers are a tenth too slow for the stand-ins' readings"""
+    DEFAULTS = Harm.DEFAULTS | {"seconds": 600}
+    LOAD = 1.1
     WARN_S = 20
 
     def catch_up(self):
