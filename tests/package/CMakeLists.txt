@@ -87,7 +87,7 @@ endif()
 package_test(qemu_verdict ${Python3_EXECUTABLE} -B ${here}/test_qemu_verdict.py)
 package_test(install_script ${Python3_EXECUTABLE} ${here}/test_install_script.py)
 if(TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
-  package_test(machine ${Python3_EXECUTABLE} -B ${here}/test_machine.py
+  package_test(requirements ${Python3_EXECUTABLE} -B ${here}/test_requirements.py
     $<TARGET_FILE:postbag_cli>)
 endif()
 package_test(subproject ${Python3_EXECUTABLE} -B ${here}/test_subproject.py)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests what the demo and tests/run say and do on other machines.
 
-    test_machine.py POSTBAG
+    test_requirements.py POSTBAG
 
 The scripts and the command POSTBAG are real.  The build, and what sets each
 machine apart, are mocks.
