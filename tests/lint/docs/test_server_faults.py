@@ -134,7 +134,7 @@ class Backup(Case):
         self.assertEqual(self.backups(), [new, *others])
 
         self.add_megabytes(1)
-        shell.run(f"rmdir {BACKUPS}/2999* {BACKUPS}/mine")
+        shell.run(f"rm -r {BACKUPS}/*")
         for _ in range(5):
             shell.run("postbag-backup")
         self.assertEqual(len(self.backups()), 2)
