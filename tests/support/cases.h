@@ -23,6 +23,9 @@
 
 #include <cmocka.h>
 
+/* This macro of cmocka 2 would replace our functions of the same name. */
+#undef stop
+
 /* A case without a fixture. */
 #define PLAIN_CASE(name) CASE_WITH(NULL, NULL, name)
 

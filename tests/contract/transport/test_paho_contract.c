@@ -44,7 +44,7 @@ static void start(void *ctx)
     }
 }
 
-static void stop(void *ctx)
+static void stop_peer(void *ctx)
 {
     struct peer *p = ctx;
     broker_stop(p->broker);
@@ -144,7 +144,7 @@ static int run(const char *name, uint32_t mqtt_version)
         .name = name,
         .ctx = &p,
         .start = start,
-        .stop = stop,
+        .stop = stop_peer,
         .make = make,
         .make_unreachable = make_unreachable,
         .hold_acks = hold_acks,
