@@ -119,6 +119,42 @@ class BoardCuts(unittest.TestCase):
         self.expect(2, "no cut during the writes", *SWITCH, "1",
                     on_request=cut_late)
 
+    def assert_writer_was_stopped(self):
+        """A writer that is left alone ends with 0 when it has no more rows."""
+        result = self.folder / "result"
+        rig.wait_for(lambda: result.exists() and result.read_text(),
+                     "the writer's end")
+        self.assertEqual(int(result.read_text()), 128 + signal.SIGKILL)
+
+    def record_writers_end(self):
+        """As on a real board, the writer's shell outlives the login."""
+        self.addCleanup(self.end_writer)
+        self.login[-1] = self.login[-1].replace(
+            ">writer;;",
+            '>writer; (eval "${0%;*}"; echo $? >result); exit;;')
+
+    def test_failed_switch_ends_the_writer(self):
+        self.record_writers_end()
+        self.expect(2, "--switch has failed", "--switch", "false", "1")
+        self.assert_writer_was_stopped()
+
+    def test_switch_that_hangs_ends_the_writer_at_the_timeout(self):
+        self.record_writers_end()
+        self.expect(2, "not booted again", "--timeout", "5",
+                    "--switch", "read never", "1")
+        self.assert_writer_was_stopped()
+
+    def test_missing_postbag_names_the_option(self):
+        self.expect(2, "not found.*--postbag", "--postbag", "absent", "1")
+
+    def test_late_option_is_explained(self):
+        self.login[:0] = ["--switch", "true"]
+        self.expect(2, "options come first", "1")
+
+    def test_quoted_login_is_explained(self):
+        self.login = ["sh -c"]
+        self.expect(2, "no command 'sh -c'.*without quotes", "1")
+
     def test_login_that_fails_with_1_does_not_blame_the_card(self):
         self.login[-1] = ("case $0 in *verify*) exit 1;; esac; "
                           + self.login[-1])
