@@ -68,9 +68,10 @@ class Creep(Harm):
     WARN_S = 20
 
     def catch_up(self):
-        gateway, self.oks = self.pair[1], []
+        gateway, self.oks, self.put_times = self.pair[1], [], []
         for _ in ticks(self.args.seconds):
             self.put_readings()
+            self.put_times.append(time.time())
             gateway.put("alarm", [time.time()], 2)
             if self.has_old_reading(gateway):
                 is_ok = not subprocess.run(
@@ -79,9 +80,8 @@ class Creep(Harm):
                 self.oks.append(is_ok and self.has_old_reading(gateway))
 
     def has_old_reading(self, gateway):
-        unsent_s = (time.time() - self.began
-                    - self.network.readings[gateway.name])
-        return unsent_s > self.WARN_S + 5
+        unsent = self.put_times[self.network.readings[gateway.name]:]
+        return bool(unsent) and time.time() > unsent[0] + self.WARN_S + 1
 
     def figures(self):
         return {**super().figures(), **self.delays("alarm", "alarms"),
