@@ -9,6 +9,7 @@ import resource
 import sqlite3
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import faultproxy
@@ -210,9 +211,12 @@ class Server:
         return self.column(f"SELECT count(*) FROM {source}", *values)[0]
 
     def is_behind(self):
-        """Release 0.7.0 does not record this."""
-        return bool(self.count("pg_class WHERE relname = 'postbag_behind'")
-                    and self.count("postbag_behind"))
+        """Whether `status` warns. Older releases lack these tables."""
+        return any(
+            self.count("pg_class WHERE relname = %s", table)
+            and self.count(f"{table} WHERE {test}") for table, test in (
+                ("postbag_behind", "overloaded"),
+                ("postbag_pacing", f"until_ms > {time.time() * 1000}")))
 
     def send(self, gateway, value):
         """Each command has its own key, so that none waits for another."""
