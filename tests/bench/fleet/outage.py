@@ -66,8 +66,8 @@ class Outage:
         self.wait(lambda: self.network.received["receipts"]
                   >= len(self.gateways), "each gateway's first receipt")
         in_parallel(lambda gateway: self.wait(
-            lambda: not gateway.status()["unconfirmed"],
-            f"{gateway.name} has read its receipt"), self.gateways)
+            gateway.is_confirmed, f"{gateway.name} has saved its receipt", 1),
+            self.gateways)
 
     def build_backlog(self):
         self.network.fail()

@@ -165,6 +165,11 @@ class Gateway:
     def status(self):
         return json.loads(self.call("status", "-o", "json"))["destinations"][0]
 
+    def is_confirmed(self):
+        """A delivered message is pending until the relay has saved that."""
+        status = self.status()
+        return not status["pending"] + status["unconfirmed"]
+
 
 class Server:
     """PostgreSQL and the workers. Each commits `rate` readings a second.

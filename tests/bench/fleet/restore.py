@@ -39,10 +39,8 @@ class Restore(Outage):
         self.wait_confirmed()
 
     def wait_confirmed(self):
-        def is_confirmed(status):
-            return not status["unconfirmed"] + status["pending"]
         for gateway in self.busy:
-            self.wait(lambda: is_confirmed(gateway.status()), "receipts", 1)
+            self.wait(gateway.is_confirmed, "receipts", 1)
 
     def report_health(self):
         time.sleep(1)  # A report's time may be rounded down to the second.
