@@ -67,13 +67,16 @@ static int ignore(void *ctx, const struct postbag_consumer *consumer)
 static void measure_commands(struct inbox_world *w, const struct mix *mix)
 {
     uint8_t boot[16];
+    const struct postbag_config config = {.inbox_keep_s = 86400,
+        .inbox_done_max_rows = 100000000,
+        .inbox_dead_max_rows = 100000000};
+    struct lease lease = {.db = &w->t.db, .dest = "default"};
+    struct retention keep = {.config = &config, .lease = &lease};
     struct inbox_retention retention = {.db = &w->t.db,
         .shared = &w->shared,
         .log = &w->log,
         .boot = boot,
-        .options = {.keep_s = 86400,
-            .done_max_rows = 100000000,
-            .dead_max_rows = 100000000}};
+        .retention = &keep};
 
     world_boot_id(w, boot);
     handled = 0;
