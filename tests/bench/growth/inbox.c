@@ -70,7 +70,7 @@ static void measure_commands(struct inbox_world *w, const struct mix *mix)
     const struct postbag_config config = {.inbox_keep_s = 86400,
         .inbox_done_max_rows = 100000000,
         .inbox_dead_max_rows = 100000000};
-    struct lease lease = {.db = &w->t.db, .dest = "default"};
+    struct lease lease = {.db = &w->t.db, .dest = "main"};
     struct retention keep = {.config = &config, .lease = &lease};
     struct inbox_retention retention = {.db = &w->t.db,
         .shared = &w->shared,
