@@ -14,6 +14,7 @@ from test_unconfirmed import RECEIPTS
 class MockBackend(faultproxy.Proxy):
     pause_ms, is_silent, questions = 600_000, False, 0
     last_seq = 1000  # Questions about later messages get no answer.
+    first_unanswered = None
 
     def from_client(self, link, first, body):
         if first >> 4 != PUBLISH or self.is_silent:
@@ -23,6 +24,7 @@ class MockBackend(faultproxy.Proxy):
             self.questions += 1
             asked = json.loads(payload)
             if asked["ask"][0][0] > self.last_seq:
+                self.first_unanswered = asked["ask"][0][0]
                 return
             answer = {**asked, "have": asked["ask"], "pause_ms": self.pause_ms}
             link.down.put(packet(PUBLISH, 0, text("gw/receipts/answer")
@@ -55,7 +57,10 @@ class Paced(RelayCase):
     def test_status_names_the_pause_while_its_slow_start_waits(self):
         self.backend.pause_ms, self.backend.last_seq = 200, 8
         self.start_backlog()
-        self.wait_for_status(pending=18, unconfirmed=4,
+        # The last answered question may have reached beyond the eighth.
+        confirmed = rig.wait_for(lambda: self.backend.first_unanswered,
+                                 "a question without an answer") - 1
+        self.wait_for_status(pending=30 - confirmed - 4, unconfirmed=4,
                              waiting_for="the back end's pause")
 
     def test_once_ignores_pauses(self):
