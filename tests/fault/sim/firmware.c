@@ -51,6 +51,9 @@ static void over(struct process *p, enum outcome outcome, int is_durable)
         : outcome == GONE    ? "rolled back"
                              : "unknown");
     model_end(p->world, f->txn, outcome, is_durable);
+    /* The next pull can come in the same step, before the inbox is read again. */
+    if (outcome == COMMITTED && f->pulled >= 0)
+        p->world->model.commands[f->pulled].is_done = 1;
     f->txn = f->savepoint = f->pulled = -1;
 }
 
