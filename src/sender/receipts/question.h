@@ -71,12 +71,6 @@ struct question {
     char *_Atomic arrivals[QUESTION_ARRIVALS];
 };
 
-/* Has the open question waited longer than an answer normally takes? */
-static inline int question_is_overdue(const struct question *q, int64_t now_us)
-{
-    return q->copies > 1 || (q->copies == 1 && now_us >= q->repeat_us);
-}
-
 /* Starts a new question, and sets is_asked on each row that it asks about. */
 POSTBAG_CHECK int postbag__question_open(struct question *q, int64_t now_us);
 /* Sends or repeats the open question.  Call it outside a transaction. */
