@@ -10,9 +10,7 @@
 #include "base/mem.h"
 #include "inbox/identity/identity.h"
 
-/* Parsing takes several times a payload's memory.  So a payload that exceeds
- * max_payload by more than this is not parsed. */
-enum { MAX_EXCESS_BYTES = 1 << 20 };
+enum { SHORT_MEMBER_BYTES = 2048, SHORT_EVENT_BYTES = 8192 };
 
 void postbag__event_clear(struct event *e)
 {
@@ -154,6 +152,39 @@ static int copy_members(
     return err == POSTBAG_OK && e->text.err != POSTBAG_OK ? no_memory(e) : err;
 }
 
+/* Like copy_members, but leaves out the long members first.  SQLite would need up to 20
+ * times their size to parse them. */
+static int copy_short_members(
+    struct event *e, const char *json, size_t len, size_t *count)
+{
+    char copy[SHORT_EVENT_BYTES];
+    size_t used = 0;
+    int depth = 1;
+    int in_string = 0;
+
+    /* Each member is copied with the brace or comma before it, which is at `start`. */
+    for (size_t i = 1, start = 0; i < len && depth > 0; i++) {
+        char c = json[i];
+
+        i += c == '\\';
+        in_string ^= c == '"';
+        if (!in_string)
+            depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+        if (depth == 0 || (depth == 1 && c == ',' && !in_string)) {
+            size_t n = i - start;
+
+            if (n <= SHORT_MEMBER_BYTES && used + n < SHORT_EVENT_BYTES) {
+                memcpy(copy + used, json + start, n);
+                used += n;
+            }
+            start = i;
+        }
+    }
+    copy[0] = json[0];
+    copy[used] = '}';
+    return copy_members(e, copy, used + 1, count);
+}
+
 /* Adds the members of a structured CloudEvent to e->frame as user properties.  An
  * existing property takes precedence over a member of the same name. */
 static int read_members(struct event *e, const struct postbag_frame *f)
@@ -161,7 +192,9 @@ static int read_members(struct event *e, const struct postbag_frame *f)
     size_t len;
     size_t count = 0;
     const char *text = postbag__frame_json(f, &len);
-    int err = text == NULL ? POSTBAG_OK : copy_members(e, text, len, &count);
+    int err = text == NULL      ? POSTBAG_OK
+              : e->is_oversized ? copy_short_members(e, text, len, &count)
+                                : copy_members(e, text, len, &count);
 
     if (err != POSTBAG_OK || count == 0)
         return err;
@@ -172,8 +205,8 @@ static int read_members(struct event *e, const struct postbag_frame *f)
     for (size_t i = 0; i < f->property_count; i++)
         e->properties[i] = f->properties[i];
     e->frame.properties = e->properties;
-    e->stable = postbag__arena_at(&e->text, 0);
-    for (text = e->stable; count > 0; count--) {
+    e->stable = e->is_oversized ? NULL : postbag__arena_at(&e->text, 0);
+    for (text = postbag__arena_at(&e->text, 0); count > 0; count--) {
         struct postbag_property member;
 
         member.name = text + strlen(text) + 1;
@@ -232,15 +265,10 @@ static int may_be_structured(const struct postbag_frame *f)
 int postbag__event_read(
     struct event *e, const struct postbag_frame *f, size_t max_payload)
 {
-    int err = POSTBAG_OK;
-
     postbag__event_clear(e);
     e->frame = *f;
     e->is_oversized = max_payload != 0 && f->payload_len > max_payload;
-    if ((!e->is_oversized ||
-            f->payload_len - max_payload <= MAX_EXCESS_BYTES) &&
-        may_be_structured(f))
-        err = read_members(e, f);
+    int err = may_be_structured(f) ? read_members(e, f) : POSTBAG_OK;
     if (f->response_topic == NULL)
         read_response_topic(&e->frame);
     return err == POSTBAG_OK && f->correlation_len == 0 ? read_correlation(e)

@@ -28,7 +28,7 @@ struct event {
     struct postbag_frame frame;
     /* The JSON of a structured CloudEvent, without the attributes that may
      * change from one delivery to the next.  It is hashed to recognize a repeat
-     * of the same command.  NULL for any other message. */
+     * of the same command.  NULL for any other message, and above max_payload. */
     const char *stable;
 
     struct arena text;

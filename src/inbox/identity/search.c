@@ -498,7 +498,7 @@ int postbag__identify(
      *
      * If the second search also finds no id, out->source keeps its value from the
      * first search. */
-    if (err == POSTBAG_OK && !out->found && i->event.stable != NULL) {
+    if (err == POSTBAG_OK && !out->found && i->event.properties != NULL) {
         struct identity other = *out;
 
         err = search_all(i, &i->event.frame, &other);

@@ -348,6 +348,38 @@ CASE(test_oversized_structured_event_is_answered_and_not_stored)
     assert_null(strstr(inbox(d, "headers"), "bulk"));
 }
 
+/* Sends an event with 1 MB of `item` between its attributes. */
+static void send_large_event(struct engine_fixture *d, const char *item)
+{
+    enum { BYTES = 1000000 };
+    static char json[BYTES + 200];
+    char *end = stpcpy(json, "{\"id\":\"1\", \"data\":[");
+
+    while (end < json + BYTES)
+        end = stpcpy(end, item);
+    (void)stpcpy(end, "{\"id\":\"\\\"]},\\\\\"}],\n\"specversion\":\"1.0\","
+                      "\"responsetopic\":\"res/1\"}");
+    send_payload(d, NULL, json, (struct postbag_frame){0});
+}
+
+CASE(test_oversized_event_is_answered_without_parsing_its_data)
+{
+    d->c.identity = "id";
+    open_with_consumer(d, "cmd/#", NULL);
+    int64_t before = sqlite3_memory_used();
+    (void)sqlite3_memory_highwater(1);
+    send_large_event(d, "1,");
+    assert_in_range(sqlite3_memory_highwater(0) - before, 0, 1000000);
+    expect_counts(d, 1, 1, 1);
+    expect_last_reply(d, "rejected", OVERSIZED);
+
+    /* The data still tells a repeat from a conflict. */
+    send_large_event(d, "1,");
+    expect_counts(d, 1, 1, 2);
+    send_large_event(d, "2,");
+    expect_counts(d, 2, 1, 2);
+}
+
 CASE(test_other_commands_that_are_dead_on_arrival_get_no_answer)
 {
     d->c.max_payload = 4;
