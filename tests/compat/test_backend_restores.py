@@ -184,6 +184,31 @@ class WithoutSeal(Case):
         self.sql("UPDATE postbag_answering SET heartbeat_ms = {now} - 601000")
         self.assert_loss_is_noticed_and_recovered()
 
+    def test_dismissed_gateway_resends_after_a_rollback(self):
+        self.back_up()
+        self.lose_after_an_upgrade()
+        self.restore()
+        worker = self.worker(url=self.place)
+        self.board.relay.end()
+        self.wait_rows("postbag_presence WHERE NOT online")
+        self.recover("--timeout=0.001", 6)
+        self.recover("--dismiss=a", 0)
+        self.assertIn("1 dismissed", self.recover("--wait", 0))
+        worker.end()
+        self.old_worker()
+        self.board.start()
+        self.wait_rows("postbag_resend WHERE state = 'done'")
+        self.assert_stored()
+        self.call("recover", "--wait", "--db", self.place,
+                  program=self.old_program)
+        self.assertIn("1 gateway: 1 done\n", self.recover("--wait", 0))
+
+    def test_status_shows_a_recovery_in_the_tables_of_080(self):
+        self.board.relay.end()
+        self.call("recover", "--timeout=0.001", "--db", self.place, code=6,
+                  program=self.old_program)
+        self.assertIn("recovery waits", self.result("status").stderr)
+
     def test_recovery_that_080_began_finishes(self):
         self.back_up()
         self.lose_after_an_upgrade()
