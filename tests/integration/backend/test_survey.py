@@ -159,7 +159,12 @@ class Workers(workers.Case):
         self.send(*[message(1, gateway="foreign")] * 130, will("failed"),
                   *(report(0, name) for name in ("new", *names)))
         self.worker(*words)
-        self.wait_count(f"{ONLINE} AND name LIKE 'g%'", 150)
+        returned = f"{ONLINE} AND name LIKE 'g%'"
+        # The survey slows down on a busy machine, so wait for its progress.
+        for count in 50, 100:
+            rig.wait_for(lambda count=count: self.count(returned) >= count,
+                         f"{count} gateways are online", interval=0.05)
+        self.wait_count(returned, 150)
         self.wait_count("postbag_command WHERE sends > 0", 2)
         self.wait_count("postbag_presence WHERE NOT online", 1)
         self.assertEqual(self.count("postbag_gateway"), 153)

@@ -368,6 +368,9 @@ class Long(workers.Case):
             rig.wait_for(lambda: self.count("effect") >= min(before + 50, 600),
                          "both releases work")
             self.assertEqual(each.end(), 0)
+        for count in range(200, 600, 100):
+            rig.wait_for(lambda count=count: self.count("effect") >= count,
+                         "the last worker makes progress", interval=0.1)
         self.wait_confirmed(600)
         self.assertEqual(self.value(
             "SELECT ARRAY[count(*), count(DISTINCT id)] FROM effect"),

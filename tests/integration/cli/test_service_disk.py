@@ -150,8 +150,12 @@ class Btrfs(Service):
         os.chown(shm, NOBODY, NOBODY)
         relay = self.start(self.nowhere())
         self.queue(100)
-        self.fill()
-        self.assertEqual(self.check().get("pressure"), "CRITICAL")
+        # btrfs can refuse a write while it still has room.
+        wait_for(lambda: self.fill() or shutil.disk_usage(self.disk).free
+                 < MIB // 16, "the disk is full")
+        found = self.check()
+        self.assertEqual(found.get("pressure"), "CRITICAL",
+                         (found, shutil.disk_usage(self.disk)))
         writer = subprocess.run(
             [*AS_NOBODY, sys.executable, "-c", "import sqlite3, sys\n"
              "db = sqlite3.connect(sys.argv[1], isolation_level=None)\n"
