@@ -87,3 +87,5 @@ foreach(name retention rollback upgrade)
   compat_test(${name})
   postbag_label(prove compat_${name})
 endforeach()
+# Its first run builds every release, which can take as long as its cases.
+set_tests_properties(compat_rollback PROPERTIES TIMEOUT 2800)
