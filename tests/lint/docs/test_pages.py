@@ -72,8 +72,8 @@ class Pages(harness.CliTest):
         index = "docs/README.md"
         linked = {os.path.normpath("docs/" + name)
                   for name in re.findall(r"\]\(([^)#]+)", PAGES[index])}
-        self.assertEqual(
-            set(pages.files(".md", folder="docs")) - linked - {index}, set())
+        # The site has every Markdown file, and fails to build without a link.
+        self.assertEqual(set(PAGES) - linked - {index, "README.md"}, set())
 
     def test_readme_and_getting_started_install_with_the_same_options(self):
         readme, guide = (
