@@ -146,6 +146,10 @@ class Verdict(RelayCase):
         self.assertEqual(relay.log_text().count("set option identity"), 1)
         self.assertIn("replies need a receipt", relay.log_text())
 
+    def wal_used_bytes(self):
+        return int(re.search(r"(?m)^postbag_wal_used_bytes\S* (\d+)",
+                             self.tool("metrics").out)[1])
+
     def fill(self, mib, rows):
         """Puts messages until a small disk is full, and runs `postbag check`
         after each put. Returns how late the check began to warn, as the
@@ -164,6 +168,10 @@ class Verdict(RelayCase):
         while self.run_cli("put", self.db, "gw/t", "-", "--lines", stdin=(
                 b"x" * 30000 + b"\n") * rows).returncode == OK:
             warned.append("pressure" in self.check())
+            # A starved relay checkpoints late. The WAL would then take the
+            # room of the next put, long before the messages fill the disk.
+            wait_for(lambda: self.wal_used_bytes() < (mib << 20) / 12,
+                     "the relay's checkpoint")
         self.assertTrue(warned[-1])
         return warned.count(False) / len(warned)
 
