@@ -124,7 +124,10 @@ class View:
         return f"{self.trail.name}: {message}; sent: {sends or 'never'}"
 
     def commit(self, message):
-        keys = [(send.source, send.id) for send in self.trail.sent(message)]
+        # A forwarded message can have the same source and id at each
+        # destination. After a refusal, the commit is another destination's.
+        keys = [(send.source, send.id) for send in self.trail.sent(message)
+                if send.fate != "refused"]
         keys.append((f"/gateways/{self.trail.dest}", message.id))
         return next(filter(None, map(self.commits.get, keys)), None)
 
@@ -150,6 +153,16 @@ class View:
     def is_replaced(self, message):
         return (message.coalesce is not None
                 and self.newest[alike(message)] is not message)
+
+    def has_lost_successor(self, message):
+        """Whether a limit may have dropped the value that replaced `message`.
+        A relay that has skipped `message`, but not yet saved its cursor, can
+        then send it after all."""
+        return message.coalesce is not None and any(
+            m.seq > message.seq and alike(m) == alike(message)
+            and not self.trail.sent(m)
+            for loss in self.state.losses if loss.reason == "limit"
+            for m in self.within(loss))
 
     def may_have_failed(self, message):
         return (self.had(message, "refused") or self.had(message, "lost")
@@ -545,6 +558,7 @@ def out_of_order(view):
             if first[message] <= first[newer]:
                 newer = message
             elif not (trail.ever("key_order") and view.had(message, "refused")
+                      or view.has_lost_successor(message)
                       or any(first[newer] - RESTORE_NOTICE_S < at
                              and message.rewound for at in trail.rewinds)):
                 yield f"{view.describe(message)}; after seq {newer.seq}"
@@ -862,6 +876,8 @@ def false_alarm(view, report, happened):
     trail = view.trail
     causes = {
         "dead": view.state.dead(),
+        # A clone's name has changed, which can explain refused messages.
+        "name": trail.name.startswith("clone") and view.state.dead(),
         "lease": trail.kills or trail.rewinds,
         "database_changes": trail.rewinds,
         "sessions_lost": "kill_broker" in happened,

@@ -113,19 +113,23 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
-            # If the disk was full at shutdown, count the stop as a kill. The
-            # relay could not record its clean stop, so it will assume a crash
-            # when it next starts.
-            self.trail.kills += kill or (
-                "at shutdown: database or disk is full" in self.process.err())
+            self.trail.kills += kill or self._unrecorded_stops() > 0
         self.process = None
+
+    def _unrecorded_stops(self):
+        """Counts the stops at which the disk was full. They count as kills:
+        the relay could not record its clean stop, so it will assume a crash
+        when it next starts."""
+        return self.process.err().count(
+            "at shutdown: database or disk is full")
 
     def reload(self):
         with self.interrupted():
             self.proxy.options = None
-            starts = self._starts()
+            starts, unrecorded = self._starts(), self._unrecorded_stops()
             self.process.signal(signal.SIGHUP)
             self._wait_started(starts)
+            self.trail.kills += self._unrecorded_stops() > unrecorded
             self.proxy.starts += 1
         self.proxy.options = self.applied
 

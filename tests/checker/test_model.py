@@ -470,6 +470,37 @@ class Controls(unittest.TestCase):
         self.assertTrue(model.silent_loss(self.view(), "OK"))
         self.assertFalse(model.silent_loss(self.view(), "WARNING"))
 
+    def test_another_destination_may_deliver_a_publishers_own_id(self):
+        message = self.put(ttl_ms=1000)
+        send = self.send(message, "refused")
+        send.source, send.receipt = "plc7", None
+        self.commits["plc7", send.id] = Commit(self.now, message.payload)
+        self.expect("unaccounted")
+        self.record(1, 1, 1, "ttl")
+        self.expect()
+
+    def test_a_warning_about_the_name_needs_a_clone_and_a_dead_message(self):
+        report = {"findings": [
+            {"check": "name", "state": "WARNING", "text": "differs"}]}
+        self.send(self.put(), "refused")
+        self.trail.name = "clone-main"
+        self.assertTrue(model.false_alarm(self.view(), report, set()))
+        self.state.held[1] = Held("dead", "refused: not authorized")
+        self.assertFalse(model.false_alarm(self.view(), report, set()))
+        self.trail.name = "gw-main"
+        self.assertTrue(model.false_alarm(self.view(), report, set()))
+
+    def test_a_value_may_be_late_only_if_a_limit_dropped_its_successor(self):
+        value, event = self.put(key="k", coalesce="level"), self.put(key="k")
+        successor = self.put(key="k", coalesce="level")
+        self.send(event)
+        self.send(value)
+        self.assertTrue(model.out_of_order(self.view()))
+        self.record(3, 3, 1, "limit")
+        self.assertFalse(model.out_of_order(self.view()))
+        successor.coalesce = "state"
+        self.assertTrue(model.out_of_order(self.view()))
+
     def test_matching_reassigns_an_item_so_that_a_second_item_fits(self):
         matching = Matching({"ttl": 1, "limit": 1})
         matching.add("either", ["ttl", "limit"])

@@ -239,6 +239,11 @@ class World:
     def reload(self, relay, by, changes):
         self.free_disk()
         old, state = relay.applied, relay.state()
+        # While receipts are being switched off, there are no options to
+        # inherit, and a relay with receipt_inherit refuses to start.
+        if ("receipt_inherit" in changes and state.confirmed
+                and "receipt_topic" not in old):
+            return
         relay.device.note_overflow()
         if by == "restart" or relay.was_standby:
             relay.stop()
