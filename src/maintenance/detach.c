@@ -323,6 +323,8 @@ static int run_batch(struct detach *d, struct jump *j, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
+    /* Until we had the lock, the other relay could record times after now_us. */
+    j->now = postbag__moment_now(d->lease->shared->port, d->lease->boot);
     int found = d->is_running ? 1 : find(d, now_us);
     int has_moved = found == 1 ? jump(j) : found;
     if (has_moved != 1) {
@@ -343,10 +345,7 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
         if (found != 1)
             return found;
     }
-    struct jump j = {.d = d,
-        .other = {.db = d->db, .name = d->other},
-        .now =
-            postbag__moment_at(d->lease->shared->port, d->lease->boot, now_us)};
+    struct jump j = {.d = d, .other = {.db = d->db, .name = d->other}};
     const struct detach before = *d;
     int result = run_batch(d, &j, now_us);
 

@@ -149,6 +149,31 @@ CASE(test_backlog_is_dropped_when_it_reaches_the_byte_limit)
     assert_has(p->a.log, "10 messages (100 bytes)");
 }
 
+/* The relay of "cloud" records a delivery after the detaching relay has begun its
+ * step.  postbag verify requires that the recorded times never go back. */
+CASE(test_detach_is_recorded_as_later_than_a_delivery_during_its_step)
+{
+    open_a(p, 0, 100);
+    p->b.options.keep_s = HOUR_S;
+    p->b.out->auto_settle = 1;
+    put(p, 1, 0, "");
+    relay_open(&p->b);
+    int64_t step_us = p->w.sim.mono_us;
+    p->a.e.detach.next_us = INT64_MAX;
+    relay_run_ms(&p->b, MINUTE_MS);
+    relay_close(&p->b);
+    put(p, 10, 0, "");
+    run_lag_check(p);
+
+    p->a.e.detach.next_us = step_us;
+    assert_true(postbag__detach_step(&p->a.e.detach, step_us) >= 0);
+    assert_detached(p, 1);
+    assert_string_equal(
+        sql_text(p->w.t.app, "SELECT upto FROM outbox_acks WHERE dest = 'cloud'"
+                             " AND lane = 0 ORDER BY mono_ms DESC LIMIT 1"),
+        "11");
+}
+
 CASE(test_backlog_is_dropped_when_a_bulk_row_gets_too_old)
 {
     open_a(p, HOUR_S, 0);
