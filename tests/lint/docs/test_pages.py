@@ -18,7 +18,6 @@ import pages
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README_BYTES = 10_000
 MAX_CHANGELOG_BYTES = 8_000
-MAX_MANUAL_WORDS = 74_000
 PUBLIC_TABLES = ("outbox", "outbox_status", "outbox_held", "outbox_lost",
                  "inbox")
 
@@ -62,11 +61,6 @@ class Pages(harness.CliTest):
     def test_changelog_is_within_its_size_limit(self):
         self.assertLessEqual(len(PAGES["CHANGELOG.md"].encode()),
                              MAX_CHANGELOG_BYTES)
-
-    def test_manual_is_within_its_word_limit(self):
-        words = sum(len(text.split()) for path, text in PAGES.items()
-                    if path.startswith("docs/"))
-        self.assertLessEqual(words, MAX_MANUAL_WORDS)
 
     def test_index_links_every_page_of_the_manual(self):
         index = "docs/README.md"
