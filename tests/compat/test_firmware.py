@@ -55,6 +55,9 @@ answered 1 dead_requests 0
 """, "0.8.0": """\
 busy 1
 payload kept
+""", "0.9.0": """\
+payload handed over
+payload waited
 """}
 
 

@@ -589,8 +589,9 @@ class AddsPace(faultproxy.Proxy):
 
 class Paced(Case):
     options = RECEIPTS
+    ignores_pace = False
 
-    def test_old_relay_ignores_the_stored_pace(self):
+    def test_stored_pace_ends_with_the_first_relay_that_knows_it(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         proxy = AddsPace(self.mosquitto.port)
@@ -599,12 +600,18 @@ class Paced(Case):
         self.put()
         self.wait_complete()
         relay.kill()
-        for command in self.old, rig.COMMAND:
-            self.assertIn("paced/main", self.meta())
+        for command, is_paced in ((self.old, True),
+                                  (rig.COMMAND, self.ignores_pace)):
+            self.assertEqual("paced/main" in self.meta(), is_paced)
             for _ in range(30):
                 self.put()
             self.take_over(command, self.put)
         self.assertNotIn("paced/main", self.meta())
+
+
+class Paced080(Paced):
+    version = "0.8.0"
+    ignores_pace = True
 
 
 class SourceAndPadding(Case):
@@ -928,7 +935,7 @@ class BackEnd(Case):
 # This table repeats a class for the earlier releases. A row has the oldest of
 # these, and then those that also run without POSTBAG_PROVE=1.
 EARLIER = {
-    BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0", "0.7.0"]),
+    BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"]),
     DiscardedRows: ("0.7.0", ["0.7.0"]),
     DiscardedTopic: ("0.5.0", []),
     DropOldest: ("0.3.0", ["0.3.0"]),

@@ -471,6 +471,10 @@ class From080(From070):
     version = rollback_to = "0.8.0"
 
 
+class From090(From080):
+    version = rollback_to = "0.9.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -539,13 +543,22 @@ class KilledFrom070To070(KilledFrom070):
 
 class KilledFrom080(From080):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom080To080(KilledFrom080):
+    rollback_to = "0.8.0"
+
+
+class KilledFrom090(From090):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
-    From010, From020, From030, From040, From050, From060, From070,
+    From010, From020, From030, From040, From050, From060, From070, From080,
     KilledFrom010To030, KilledFrom020To020, KilledFrom020To030,
     KilledFrom030To030, KilledFrom040To040, KilledFrom050To050,
-    KilledFrom060To060, KilledFrom070To070)
+    KilledFrom060To060, KilledFrom070To070, KilledFrom080To080)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")

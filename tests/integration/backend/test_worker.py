@@ -323,6 +323,9 @@ class Long(workers.Case):
     def test_workers_of_0_8_0_and_of_this_version_share_a_database(self):
         self.share_database("0.8.0")
 
+    def test_workers_of_0_9_0_and_of_this_version_share_a_database(self):
+        self.share_database("0.9.0")
+
     def share_database(self, version):
         def start_next():
             if len(running) == 1:
