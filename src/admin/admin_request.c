@@ -145,24 +145,46 @@ static int dismiss(struct request *r)
     return reply_count(r, "dismissed", count, err);
 }
 
+/* keep_rows (?4) leaves a quiet lane's last rows for ever, so they prove nothing
+ * about other lanes unless keep_s (?5) covers them.  The order is by seq, because
+ * an alarm can have overtaken rows that are now purged. */
+#define OLDEST_MS \
+    "(SELECT at_ms FROM outbox_acks WHERE dest = ?1 AND at_ms >= ?3 AND" \
+    " (?4 = 0 OR ?6 - at_ms BETWEEN 0 AND ?5 * 1000 - 1 OR upto + ?4 >=" \
+    " (SELECT max(acked) FROM outbox_cursor WHERE dest = ?1)) ORDER BY upto)"
+/* Coalescing and limits delete rows too.  Gaps in the log count as purged unless
+ * those drops explain them exactly.  The first test avoids reading an old log. */
+#define IS_PURGED \
+    "(SELECT iif((SELECT min(seq) FROM outbox) - first_seq > drops" \
+    " OR (SELECT max(seq) FROM outbox) - first_seq + 1" \
+    "  - (SELECT count(*) FROM outbox) NOT IN (0, drops), 'true', 'false')" \
+    " FROM outbox_dest, (SELECT total(n) AS drops FROM outbox_lost" \
+    "  WHERE dest = ?1 AND (NOT exact OR reason = 'limit')) WHERE name = ?1)"
+
 static int resend(struct request *r)
 {
+    const struct postbag_port *port = r->admin->port;
     struct postbag_status status = {.struct_size = sizeof(status)};
+    int64_t keep_rows = 0;
+    int64_t keep_s = 0;
     struct stmt s;
     int err = postbag__resend(&r->dest, r->number);
 
     if (err == POSTBAG_OK)
         err = postbag_admin_status(r->admin, r->dest.name, &status);
+    if (err == POSTBAG_OK &&
+        postbag__has_column(r->dest.db, "outbox_retention", "keep_rows"))
+        err = SQL_GET(r->dest.db,
+            "SELECT max(keep_rows), max(keep_s) FROM outbox_retention",
+            SQL_TO(&keep_rows), SQL_TO(&keep_s));
     if (err != POSTBAG_OK)
         return err;
     err = SQL_GET_ROW(r->dest.db, &s,
-        "SELECT json_object('messages', ?2, 'oldest_ms', (SELECT min(at_ms)"
-        "  FROM outbox_acks WHERE dest = ?1 AND at_ms >= ?3), 'purged',"
-        " json(iif((SELECT min(seq) FROM outbox) > first_seq, 'true', "
-        "'false')))"
-        " FROM outbox_dest WHERE name = ?1",
+        "SELECT json_object('messages', ?2, 'oldest_ms', " OLDEST_MS
+        ", 'purged', json(" IS_PURGED "))",
         SQL_TEXT(r->dest.name), SQL_INT(status.unconfirmed),
-        SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
+        SQL_INT(POSTBAG_CLOCK_IS_SET_MS), SQL_INT(keep_rows), SQL_INT(keep_s),
+        SQL_INT(port->wall_ms(port->ctx)));
     return take_reply(r, &s, err);
 }
 

@@ -227,6 +227,96 @@ CASE(test_since_includes_what_was_delivered_without_a_clock)
     assert_string_equal(member("oldest_ms"), "");
 }
 
+static void put_alarm(struct bench *b)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, priority) VALUES ('alarm', '', 3)");
+}
+
+static void put_states(struct bench *b, int count)
+{
+    for (int i = 0; i < count; i++)
+        sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, coalesce)"
+                            " VALUES ('state', '', 'state')");
+}
+
+/* Returns the time before the last 150 readings, which follow an old alarm. */
+static int64_t outlive_an_alarm(struct bench *b, uint32_t keep_s)
+{
+    b->r.options.keep_rows = 100;
+    b->r.options.keep_s = keep_s;
+    bench_up(b);
+    put_alarm(b);
+    serve_s(&b->r, 20);
+    send_all(b, "old", 600);
+    int64_t recent_ms = wall_ms(b);
+    send_all(b, "new", 150);
+    ask(b, "resend", "{}");
+    assert_int_equal(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 1);
+    return recent_ms;
+}
+
+static int64_t oldest_ms(void)
+{
+    return strtoll(member("oldest_ms"), NULL, 10);
+}
+
+CASE(test_alarm_as_the_first_message_hides_no_purge)
+{
+    outlive_an_alarm(b, 0);
+    assert_string_equal(member("purged"), "1");
+}
+
+CASE(test_old_alarm_does_not_lengthen_the_kept_time)
+{
+    int64_t recent_ms = outlive_an_alarm(b, 0);
+
+    assert_in_range(oldest_ms(), recent_ms, wall_ms(b));
+}
+
+CASE(test_kept_time_ends_at_keep_s_despite_an_older_alarm)
+{
+    int64_t recent_ms = outlive_an_alarm(b, 45);
+
+    assert_in_range(oldest_ms(), recent_ms - 20000, recent_ms - 1);
+}
+
+CASE(test_alarm_that_overtook_purged_rows_does_not_lengthen_the_kept_time)
+{
+    int64_t began_ms = wall_ms(b);
+
+    relay_put(&b->r, "t", 600);
+    put_alarm(b);
+    b->r.options.keep_rows = 100;
+    b->r.options.bulk_rate = 10;
+    serve_s(bench_up(b), 90);
+    ask(b, "resend", "{}");
+    assert_in_range(oldest_ms(), began_ms + 45000, began_ms + 60000);
+}
+
+CASE(test_coalescing_is_no_purge_even_after_a_resend_has_skipped_values)
+{
+    put_states(b, 5);
+    serve_s(start(b), 20);
+    put_states(b, 3);
+    serve_s(&b->r, 20);
+    for (int i = 0; i < 2; i++) {
+        resend_since(b, 0);
+        assert_string_equal(member("purged"), "0");
+    }
+}
+
+CASE(test_many_coalesced_values_hide_no_purge)
+{
+    b->r.options.keep_rows = 100;
+    relay_put(&b->r, "t", 1);
+    put_states(b, 1000);
+    bench_up(b);
+    send_all(b, "t", 300);
+    ask(b, "resend", "{}");
+    assert_string_equal(member("purged"), "1");
+}
+
 CASE(test_resend_without_receipts_is_refused)
 {
     b->r.options.receipt_topic = NULL;
