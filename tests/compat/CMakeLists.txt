@@ -66,7 +66,7 @@ if(NOT POSTBAG_SANITIZE)
   compat_test(backend)
   # compat_backend leaves these classes out, to keep CI short.
   compat_test_of(backend backend_postgresql Postgresql040 Postgresql050
-    Postgresql060 Postgresql070 Postgresql080)
+    Postgresql060 Postgresql070 Postgresql080 Postgresql090)
   compat_test(backend_restores)
   compat_test(backend_roles)
   postbag_label(prove compat_backend_postgresql compat_backend_restores

@@ -32,6 +32,9 @@ ten readings of each.
   gw2  is away, and has not been asked. It has 30 readings.
   gw3  has resent, but had purged the readings 10 to 255 of its 281.
   gw4  was forgotten, and has no database.
+
+0.9.0 has the same recovery, but gw2 was dismissed. Its own `note_pauses` has
+stored pauses for ten more minutes, without a real overload.
 """
 import contextlib
 import functools
@@ -244,6 +247,15 @@ class Sqlite:
         self.place = str(shutil.copyfile(self.frozen / "sqlite.db",
                                          Path(self.folder, "backend.db")))
 
+    def seal(self):
+        """Writes the seal that 0.9.0 would have written for this copy."""
+        witness = Path(self.place + "-seal")
+        witness.touch()
+        times = witness.stat()
+        with contextlib.closing(self.connect()) as db, db:
+            db.execute("UPDATE postbag_seal SET seal = ?",
+                       [f"{times.st_ctime_ns} {times.st_mtime_ns}"])
+
     def connect(self):
         return sqlite3.connect(self.place)
 
@@ -272,6 +284,13 @@ class Postgresql:
         self.empty()
         backend.postgresql().sql(
             (self.frozen / "postgresql.sql").read_text("utf-8"))
+
+    def seal(self):
+        """Writes the seal that 0.9.0 would have written for this copy."""
+        with self.connect() as db:
+            db.execute("""UPDATE postbag_seal SET seal = concat_ws(' ',
+              txid_current(), CAST(to_regclass('postbag_mark') AS oid), oid)
+              FROM pg_database WHERE datname = current_database()""")
 
     def connect(self):
         return psycopg.connect(self.place)
@@ -635,8 +654,46 @@ class Postgresql080(Tests080, Postgresql, test_cli.Case):
     pass
 
 
+class Tests090(Tests080):
+    version = "0.9.0"
+    BREAKS = "SELECT * FROM postbag_break"
+
+    def load(self):
+        super().load()
+        self.seal()
+
+    def test_upgrade_and_rollback_are_no_break(self):
+        before = self.rows(self.BREAKS)
+        self.assertEqual(self.start_worker().end(), 0)
+        self.roll_back()
+        self.start_worker()
+        self.assertEqual(self.rows(self.BREAKS), before)
+
+    def test_restored_copy_is_a_break(self):
+        super().load()
+        before = self.rows(self.BREAKS)
+        self.start_worker()
+        self.assertEqual(len(self.rows(self.BREAKS)), len(before) + 1)
+
+    def test_dismissal_and_pauses_survive_an_upgrade(self):
+        self.start_worker()
+        self.assertIn("1 dismissed",
+                      self.call("recover --timeout 0.01").stdout)
+        self.assertIn('workers_behind{consumer="default"} 1',
+                      self.output("metrics"))
+
+
+class Sqlite090(Tests090, Sqlite, test_cli.Case):
+    pass
+
+
+class Postgresql090(Tests090, Postgresql, test_cli.Case):
+    pass
+
+
 load_tests = released.only_in_proof(
-    Postgresql040, Postgresql050, Postgresql060, Postgresql070, Postgresql080)
+    Postgresql040, Postgresql050, Postgresql060, Postgresql070, Postgresql080,
+    Postgresql090)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

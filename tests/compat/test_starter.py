@@ -61,6 +61,10 @@ class Starter080(Starter):
     version, suffix = "0.8.0", "-080"
 
 
+class Starter090(Starter):
+    version, suffix = "0.9.0", "-090"
+
+
 if __name__ == "__main__":
     rig.need("cmake", "mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

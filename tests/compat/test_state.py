@@ -381,6 +381,55 @@ class State080(Case):
             ["first", "third", "pending"])
 
 
+class State090(Case):
+    def setUp(self):
+        super().setUp()
+        self.db = self.open("paced.db")
+        self.mosquitto = self.broker()
+
+    def test_relay_without_a_file_keeps_what_the_release_has_kept(self):
+        for name in "abcde":
+            self.db.run(
+                "INSERT INTO inbox(consumer, id, content_hash, state, topic,"
+                " payload, error, received_ms) VALUES"
+                " ('c', ?, zeroblob(32), 'dead', 't', '', 'bad', 1)", name)
+        relay = self.keep(rig.Process(self.folder, "relay", [
+            rig.COMMAND, "relay", self.db_path, "--uri",
+            self.mosquitto.uri()]))
+        rig.wait_for(lambda: self.db.value(
+            "SELECT sum(state = 'dead') FROM inbox") == 3, "the stored limit")
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.assertEqual(self.db.value("SELECT count(*) FROM outbox"), 308)
+        self.assertEqual(
+            self.db.value("SELECT keep_rows FROM outbox_retention"), 1000)
+
+    def test_backlog_is_still_paced(self):
+        for _ in range(10):
+            self.db.put("later", "gw/t")
+        sent = self.subscriber(self.mosquitto, topic="gw/t")
+        asked = self.subscriber(self.mosquitto, name="asked", topic="gw/r/ask")
+        self.relay(self.mosquitto.uri(), source="/gw", receipt_topic="gw/r",
+                   receipt_topics="gw/#")
+        sent.wait_payload("3")
+        rig.wait_for(asked.messages, "the relay waits for a receipt")
+        self.assertEqual([one.payload for one in self.all_messages(
+            sent, "gw/t")], list("0123"))
+
+    def test_repeat_of_an_oversized_command_gets_the_stored_reply(self):
+        (reply_id,), = release.frozen(
+            "paced.db", "SELECT reply_id FROM inbox_dead_reply")
+        replies = self.subscriber(self.mosquitto, topic="gw/res/2")
+        self.relay(self.mosquitto.uri(), reply_dead=1, reply_topics="gw/res/#",
+                   sections="[consumer c]\nfilter = cmd/#"
+                   ).wait_err("subscribed")
+        self.publish(self.mosquitto, "cmd/big", 2000 * "x",
+                     "-D", "publish", "user-property", "id", "big",
+                     "-D", "publish", "response-topic", "gw/res/2")
+        reply, = rig.wait_for(replies.messages, "the reply")
+        self.assertEqual(reply.property("status"), "rejected")
+        self.assertEqual(reply.property("id").replace("-", ""), reply_id.hex())
+
+
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

@@ -203,6 +203,9 @@ class Fallback(WithUpdate):
     def test_fallback_to_the_starter_of_080_and_forward_again(self):
         self.fall_back_and_forward_again("0.8.0")
 
+    def test_fallback_to_the_starter_of_090_and_forward_again(self):
+        self.fall_back_and_forward_again("0.9.0")
+
     def test_fallback_keeps_the_columns_and_the_version_of_the_update(self):
         tables = "reading", "alarm", "valve", "setting"
         self.connect()
