@@ -19,6 +19,7 @@
 #include "disk/disk.h"
 #include "recovery/recreate.h"
 #include "schema/meta_keys.h"
+#include "schema/on_demand_sql.h"
 #include "schema/schema.h"
 
 /* ---- create ---- */
@@ -232,8 +233,7 @@ static int check_free_space(
 static int fill(
     struct layout *l, const struct postbag_admin_config *c, int64_t db_bytes)
 {
-    int err =
-        postbag__exec(&l->db, "CREATE TABLE IF NOT EXISTS outbox_filler(x)");
+    int err = postbag__exec(&l->db, CREATE_OUTBOX_FILLER);
 
     while (err == POSTBAG_OK) {
         err = insert_batch(l);

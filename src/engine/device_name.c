@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "db/page_check.h"
 #include "db/wal.h"
+#include "schema/on_demand_sql.h"
 
 enum { CHECK_MAX_BYTES = 16 << 20 };
 
@@ -63,9 +64,7 @@ static int store(const struct engine_context *ctx, const char *name)
         err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__exec(ctx->db,
-        "CREATE TABLE IF NOT EXISTS outbox_name(dest TEXT PRIMARY KEY,"
-        " name TEXT NOT NULL, previous TEXT) STRICT, WITHOUT ROWID");
+    err = postbag__exec(ctx->db, CREATE_OUTBOX_NAME);
     if (err == POSTBAG_OK)
         err = SQL_RUN(ctx->db,
             "INSERT INTO outbox_name VALUES (?1, ?2, NULL) ON CONFLICT(dest)"

@@ -10,6 +10,7 @@
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
 #include "schema/meta_keys.h"
+#include "schema/on_demand_sql.h"
 
 /* The arguments ?3 to ?13 of a statement that uses REPLY_JSON. */
 #define REPLY_ARGS(m, id_text) \
@@ -43,17 +44,6 @@
 #define KEPT_TOTAL \
     "ifnull((SELECT total FROM main.inbox_reply ORDER BY n DESC LIMIT 1), 0)"
 
-/* boards/host/examples/replies.sql creates this table too, with the same text. */
-static const char create_sql[] =
-    "CREATE TABLE IF NOT EXISTS main.inbox_reply(n INTEGER PRIMARY KEY,\n"
-    " total INTEGER NOT NULL, arrival INTEGER NOT NULL,"
-    " consumer TEXT NOT NULL,\n"
-    " id ANY NOT NULL, response_topic TEXT NOT NULL, correlation_data BLOB,\n"
-    " headers TEXT, status TEXT, is_allowed INTEGER NOT NULL DEFAULT 0,\n"
-    " kept_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
-    " reply TEXT NOT NULL,\n"
-    " payload ANY NOT NULL) STRICT";
-
 /* ---- writing ----------------------------------------------------------- */
 
 int postbag__reply_store(struct db *db, int64_t arrival,
@@ -76,12 +66,8 @@ int postbag__reply_store(struct db *db, int64_t arrival,
 int postbag__reply_store_dead(struct db *db, int64_t arrival,
     const char *status, const char *headers, const struct postbag_id *id)
 {
-    int err = postbag__exec(db,
-        "CREATE TABLE IF NOT EXISTS main.inbox_dead_reply(arrival INTEGER "
-        "PRIMARY KEY,"
-        " dead_ms INTEGER NOT NULL, reply_id BLOB NOT NULL,"
-        " status TEXT NOT NULL, reason TEXT) STRICT;"
-        "DELETE FROM main.inbox_dead_reply WHERE arrival <"
+    int err = postbag__exec(db, CREATE_INBOX_DEAD_REPLY
+        ";DELETE FROM main.inbox_dead_reply WHERE arrival <"
         " (SELECT min(arrival) FROM main.inbox WHERE state = 'dead')");
 
     if (err != POSTBAG_OK)
@@ -111,7 +97,8 @@ int postbag__kept_add(struct postbag_writer *w,
         return postbag__fail(&w->db.fault, POSTBAG_ETOOBIG,
             "the payload is larger than max_payload (%lld bytes)",
             (long long)most);
-    int err = is_too_big < 0 ? is_too_big : postbag__exec(&w->db, create_sql);
+    int err =
+        is_too_big < 0 ? is_too_big : postbag__exec(&w->db, CREATE_INBOX_REPLY);
     if (err != POSTBAG_OK)
         return err;
     postbag_id_format(m->id, id_text);
@@ -141,7 +128,7 @@ int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {
     struct moment now = postbag__moment_now(w->port, w->boot);
-    int err = postbag__exec(&w->db, create_sql);
+    int err = postbag__exec(&w->db, CREATE_INBOX_REPLY);
 
     if (err != POSTBAG_OK)
         return err;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "schema/meta_keys.h"
+#include "schema/on_demand_sql.h"
 
 /* The broker may resend a purged command as a retained message.  To recognise such
  * a command, we keep two short hashes: one of its content, and one of its id.
@@ -153,8 +154,7 @@ static int index_contents(
     err = postbag__db_check_room(db, port, rows * AMPLE_BYTES_PER_ROW);
     if (err != POSTBAG_OK)
         return err == POSTBAG_ENOSPC ? POSTBAG_OK : err;
-    err = postbag__exec(
-        db, "CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4))");
+    err = postbag__exec(db, CREATE_INBOX_CONTENT);
     return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;
 }
 

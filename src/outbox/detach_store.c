@@ -3,16 +3,14 @@
 #include "outbox/detach_store.h"
 
 #include "db/db.h"
+#include "schema/on_demand_sql.h"
 
 #define HAS_TABLE "SELECT 1 FROM sqlite_schema WHERE name = 'outbox_detach'"
 
 static int write_options(
     struct db *db, const char *dest, const struct detach_options *options)
 {
-    int err = postbag__exec(db,
-        "CREATE TABLE IF NOT EXISTS outbox_detach(dest TEXT PRIMARY KEY,"
-        " after_s INTEGER NOT NULL, after_bytes INTEGER NOT NULL)"
-        " STRICT, WITHOUT ROWID");
+    int err = postbag__exec(db, CREATE_OUTBOX_DETACH);
 
     if (err != POSTBAG_OK)
         return err;

@@ -3,6 +3,8 @@
  * purge, so they go on without it. */
 #include "outbox/discarded_store.h"
 
+#include "schema/on_demand_sql.h"
+
 int postbag__has_discarded(struct db *db)
 {
     return postbag__has_column(db, "outbox_discarded", "stream");
@@ -10,10 +12,7 @@ int postbag__has_discarded(struct db *db)
 
 int postbag__discarded_create(struct db *db)
 {
-    return postbag__exec(db,
-        "CREATE TABLE IF NOT EXISTS outbox_discarded(dest TEXT, hi INTEGER,"
-        " lo INTEGER, stream BLOB, PRIMARY KEY(dest, hi)) STRICT, WITHOUT "
-        "ROWID");
+    return postbag__exec(db, CREATE_OUTBOX_DISCARDED);
 }
 
 int postbag__discarded_note(const struct dest *d, int64_t lo, int64_t hi)

@@ -8,6 +8,7 @@
 #include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/detach_store.h"
+#include "schema/on_demand_sql.h"
 
 enum { WEEK_S = 7 * 86400, RETRY_US = 60 * 1000 * 1000 };
 
@@ -154,12 +155,7 @@ static int write_row(struct lease *l, const struct stored *row)
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__exec(l->db,
-        "CREATE TABLE IF NOT EXISTS outbox_retention(dest TEXT PRIMARY KEY,"
-        " keep_s INTEGER, keep_rows INTEGER, session_expiry_s INTEGER,"
-        " inbox_keep_s INTEGER, inbox_done_max_rows INTEGER,"
-        " inbox_dead_max_rows INTEGER, receipt_inherit INTEGER, epoch INTEGER)"
-        " STRICT, WITHOUT ROWID");
+    err = postbag__exec(l->db, CREATE_OUTBOX_RETENTION);
     if (err == POSTBAG_OK)
         err = SQL_RUN(l->db,
             "REPLACE INTO outbox_retention(dest, " COLUMNS ")"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The SQL that creates Postbag's tables, indexes and triggers.  The triggers for
- * limits and profiles are in outbox/ instead.  docs/schema.sql shows the whole
- * schema.
+ * limits and profiles are in outbox/ instead, and on_demand_sql.h has the tables
+ * that a new database lacks.  docs/schema.sql shows the whole schema.
  *
  * Never change these texts, not even by a space.  They are stored in users'
  * databases, and `postbag verify` compares them byte for byte.
@@ -29,6 +29,7 @@
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
 #include "schema/meta_keys.h"
+#include "schema/on_demand_sql.h"
 
 /* clang-format off */
 
@@ -590,15 +591,6 @@ static const char optional_indexes[] =
     "CREATE INDEX IF NOT EXISTS inbox_retry"
     " ON inbox(consumer, due_boot, due_ms) WHERE due_ms IS NOT NULL";
 
-/* ---- requests to discard a topic ---- */
-
-static const char discard_table[] =
-    "CREATE TABLE IF NOT EXISTS outbox_discard("
-    " dest TEXT NOT NULL, topic TEXT NOT NULL,"
-    " upto INTEGER NOT NULL, stream BLOB NOT NULL,"
-    " PRIMARY KEY(dest, topic)"
-    ") STRICT, WITHOUT ROWID";
-
 /* clang-format on */
 
 /* ---- creating them ---- */
@@ -639,7 +631,7 @@ int postbag__has_discards(struct db *db)
 
 int postbag__schema_add_discards(struct db *db)
 {
-    return postbag__exec(db, discard_table);
+    return postbag__exec(db, CREATE_OUTBOX_DISCARD);
 }
 
 int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)

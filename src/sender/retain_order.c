@@ -5,6 +5,7 @@
 #include "db/db.h"
 #include "outbox/lease.h"
 #include "outbox/outbox_store.h"
+#include "schema/on_demand_sql.h"
 #include "sender/context.h"
 
 /* At most this many rows of the log are searched for an older retained value.
@@ -97,9 +98,7 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
     if (err != POSTBAG_OK)
         return err;
     if (needs_index)
-        err = postbag__exec(ctx->db,
-            "CREATE INDEX IF NOT EXISTS outbox_held_retained"
-            " ON outbox_held(dest, topic, seq) WHERE retain");
+        err = postbag__exec(ctx->db, CREATE_OUTBOX_HELD_RETAINED);
     if (err == POSTBAG_OK)
         err = SQL_RUN(ctx->db,
             "UPDATE outbox_held SET retain = 0 WHERE dest = ?1" OLDER,
@@ -167,10 +166,7 @@ static int write_record(const struct held_queue *held, int64_t seq)
 {
     struct db *db = held->ctx->db;
     const char *dest = held->ctx->config->dest;
-    int err = postbag__exec(db,
-        "CREATE TABLE IF NOT EXISTS outbox_overtaken(dest TEXT, topic TEXT,"
-        " seq INTEGER NOT NULL, PRIMARY KEY(dest, topic))"
-        " STRICT, WITHOUT ROWID");
+    int err = postbag__exec(db, CREATE_OUTBOX_OVERTAKEN);
 
     if (err == POSTBAG_OK && are_records_obsolete(held))
         err = SQL_RUN(

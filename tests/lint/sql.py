@@ -9,8 +9,9 @@ hide in code that rarely runs.
 
 This script searches the preprocessed sources for calls of the functions in
 src/db/query.h.  It compiles each call's SQL against docs/schema.sql.  It also
-checks that the call binds as many values as the SQL has parameters.  If it
-finds faults, it prints them and exits with 1.
+checks that the call binds as many values as the SQL has parameters, and that
+docs/schema.sql has each table and index that the gateway's code creates.  If
+it finds faults, it prints them and exits with 1.
 """
 import ast
 import contextlib
@@ -23,6 +24,10 @@ from pathlib import Path
 # Only these folders may build SQL text at run time, which this script cannot
 # check.  Their own tests run each such statement.
 BUILT_AT_RUN_TIME = re.compile(r"src/(db|recovery)/")
+# These create only scratch tables, or tables in another kind of database.
+NOT_IN_SCHEMA = re.compile(r"src/recovery/|src/cli/cmd/bench|port/backend/")
+CREATE = re.compile(r"CREATE (?:TABLE|VIEW|(?:UNIQUE )?INDEX)"
+                    r" (?:IF NOT EXISTS )?(?:main\.)?(\w+)[ (]")
 
 LITERAL = r'"(?:\\.|[^"\\])*"'
 LITERALS = rf"(?:{LITERAL}\s*)+"
@@ -81,8 +86,7 @@ def parameter_count(rest):
 
 def make_database(root, sources):
     """Returns an in-memory database to compile statements against.  It has the
-    tables of docs/schema.sql, and those that the C sources create on
-    demand."""
+    tables of docs/schema.sql, and the scratch tables of the C sources."""
     db = sqlite3.connect(":memory:")
     schema = (root / "docs/schema.sql").read_text("utf-8")
     db.executescript(schema.split("\n-- max_rows")[0])
@@ -97,6 +101,21 @@ def make_database(root, sources):
                 with contextlib.suppress(sqlite3.Error):
                     db.executescript(text)
     return db
+
+
+def missing_from_schema(root: Path) -> list[str]:
+    """Returns a fault for each definition that docs/schema.sql lacks."""
+    shown = CREATE.findall((root / "docs/schema.sql").read_text("utf-8"))
+    faults = []
+    for path in sorted([*root.glob("src/**/*"), *root.glob("port/**/*")]):
+        name = str(path.relative_to(root))
+        if (path.is_file() and path.suffix in (".c", ".h", ".py", ".js")
+                and not NOT_IN_SCHEMA.match(name)):
+            joined = re.sub(r'"[\s\\]*"', "", path.read_text("utf-8"))
+            faults += [f"{name}: docs/schema.sql lacks {created}"
+                       for created in CREATE.findall(joined)
+                       if created not in shown]
+    return faults
 
 
 def fault(db, text, count):
@@ -115,7 +134,7 @@ def main(cc, root):
         for path in sorted((root / "src").rglob("*.c"))
         if re.search(r"\bSQL_(RUN|FIND|GET|SELECT)", path.read_text("utf-8"))}
     db = make_database(root, sources)
-    faults = []
+    faults = missing_from_schema(root)
     compiled = 0
     for path, code in sources.items():
         for call in CALL.finditer(code):

@@ -77,6 +77,7 @@ class Checks(unittest.TestCase):
             "no such table: u": 'x ? "SELECT a FROM t" : "SELECT a FROM u"',
             "bindings": '"SELECT ?1, ?2", SQL_ARG_INT, f(1, 2)',
             "not a literal": "build()",
+            "schema.sql lacks u": '"CREATE TABLE IF NOT EXISTS" " main.u(a)"',
         }.items():
             with self.subTest(finding):
                 self.assert_finds(finding, {

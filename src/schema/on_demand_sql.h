@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The tables and indexes that are created when they are first needed.  Like the texts
+ * in ddl.c, these must never change.  List a new definition in
+ * tests/unit/schema/test_schema_sql.c, which generates docs/schema.sql.
+ */
+#ifndef POSTBAG_SRC_ON_DEMAND_SQL_H
+#define POSTBAG_SRC_ON_DEMAND_SQL_H
+
+/* clang-format off */
+
+#define CREATE_OUTBOX_NAME \
+    "CREATE TABLE IF NOT EXISTS outbox_name(dest TEXT PRIMARY KEY," \
+    " name TEXT NOT NULL, previous TEXT) STRICT, WITHOUT ROWID"
+
+#define CREATE_OUTBOX_RETENTION \
+    "CREATE TABLE IF NOT EXISTS outbox_retention(dest TEXT PRIMARY KEY," \
+    " keep_s INTEGER, keep_rows INTEGER, session_expiry_s INTEGER," \
+    " inbox_keep_s INTEGER, inbox_done_max_rows INTEGER," \
+    " inbox_dead_max_rows INTEGER, receipt_inherit INTEGER, epoch INTEGER)" \
+    " STRICT, WITHOUT ROWID"
+
+#define CREATE_OUTBOX_DETACH \
+    "CREATE TABLE IF NOT EXISTS outbox_detach(dest TEXT PRIMARY KEY," \
+    " after_s INTEGER NOT NULL, after_bytes INTEGER NOT NULL)" \
+    " STRICT, WITHOUT ROWID"
+
+#define CREATE_OUTBOX_DISCARD \
+    "CREATE TABLE IF NOT EXISTS outbox_discard(" \
+    " dest TEXT NOT NULL, topic TEXT NOT NULL," \
+    " upto INTEGER NOT NULL, stream BLOB NOT NULL," \
+    " PRIMARY KEY(dest, topic)" \
+    ") STRICT, WITHOUT ROWID"
+
+#define CREATE_OUTBOX_DISCARDED \
+    "CREATE TABLE IF NOT EXISTS outbox_discarded(dest TEXT, hi INTEGER," \
+    " lo INTEGER, stream BLOB, PRIMARY KEY(dest, hi)) STRICT, WITHOUT ROWID"
+
+#define CREATE_OUTBOX_OVERTAKEN \
+    "CREATE TABLE IF NOT EXISTS outbox_overtaken(dest TEXT, topic TEXT," \
+    " seq INTEGER NOT NULL, PRIMARY KEY(dest, topic))" \
+    " STRICT, WITHOUT ROWID"
+
+#define CREATE_OUTBOX_HELD_RETAINED \
+    "CREATE INDEX IF NOT EXISTS outbox_held_retained" \
+    " ON outbox_held(dest, topic, seq) WHERE retain"
+
+#define CREATE_OUTBOX_FILLER "CREATE TABLE IF NOT EXISTS outbox_filler(x)"
+
+/* The clients and boards/host/examples/replies.sql have the same text. */
+#define CREATE_INBOX_REPLY \
+    "CREATE TABLE IF NOT EXISTS main.inbox_reply(n INTEGER PRIMARY KEY,\n" \
+    " total INTEGER NOT NULL, arrival INTEGER NOT NULL," \
+    " consumer TEXT NOT NULL,\n" \
+    " id ANY NOT NULL, response_topic TEXT NOT NULL, correlation_data BLOB,\n" \
+    " headers TEXT, status TEXT, is_allowed INTEGER NOT NULL DEFAULT 0,\n" \
+    " kept_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER," \
+    " reply TEXT NOT NULL,\n" \
+    " payload ANY NOT NULL) STRICT"
+
+#define CREATE_INBOX_DEAD_REPLY \
+    "CREATE TABLE IF NOT EXISTS main.inbox_dead_reply(" \
+    "arrival INTEGER PRIMARY KEY," \
+    " dead_ms INTEGER NOT NULL, reply_id BLOB NOT NULL," \
+    " status TEXT NOT NULL, reason TEXT) STRICT"
+
+#define CREATE_INBOX_CONTENT \
+    "CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4))"
+
+/* clang-format on */
+
+#endif
