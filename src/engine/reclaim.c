@@ -51,7 +51,8 @@ static int would_help(const struct room *room)
 }
 
 /* Deletes one batch of the least valuable data.  Returns 1 if another call should
- * follow, 0 if not, or an error. */
+ * follow, 0 if not, or an error.  Dead messages and dead commands may each keep an
+ * eighth of the database. */
 static int free_some(struct reclaim *r)
 {
     const struct housekeeper *h = r->housekeeper;

@@ -19,7 +19,7 @@
  *
  * We replace the pin with a new one only while we hold the write lock.  The first
  * pin begins a few milliseconds after the engine starts, and until then there is no
- * protection.
+ * protection.  Beside Litestream (tried with 0.5.10), the pin makes the WAL grow.
  *
  * The option checkpoint_frames sets the WAL length at which we checkpoint.  Its
  * default is below SQLite's own threshold of 1000 frames, so other connections

@@ -107,6 +107,7 @@ static void database_plain(const struct survey *s)
         return;
     }
     line("database", "%s, schema %jd", s->args->words[0], d->schema_version);
+    /* Space that is preallocated for the database is neither storage nor room. */
     line("storage", "%s, %s of it unused; WAL file %s", AS_BYTES(d->db_bytes),
         AS_BYTES(d->free_bytes), AS_BYTES(d->wal_bytes));
     if (d->room_bytes >= 0)

@@ -86,6 +86,8 @@ def _queue(db: Database, request_id: str, args: Namespace) -> Selection:
         check_table(db)
         if args.verb == "resend":
             # These never expire, and a gateway would pay for each of them.
+            # So this one replaces those with the same --since, or all of them
+            # if it has none.
             commands.cancel(
                 db, QUEUE, "name = 'resend' AND ? IN (?, gateway)"
                 " AND (? OR payload = ?)", args.gateway, FLEET, not given,

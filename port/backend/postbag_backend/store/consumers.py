@@ -80,7 +80,8 @@ def note_setup(db: Database, name: str, handler: str,
 
 
 def note_max_silence(db: Database, name: str, limit_s: float | None) -> None:
-    """Stores a consumer's --max-silence for all readers, or removes it."""
+    """Stores a consumer's --max-silence for all readers, or removes it. So
+    the last worker to start decides."""
     with db.transaction():
         if limit_s is None:
             db.run("DELETE FROM postbag_silence WHERE consumer = ?", name)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""What sets requests apart from commands, whose code sends both."""
+"""What sets requests apart from commands, whose code sends both.
+
+Neither a request nor its reply reaches a handler, postbag_message or `push`.
+"""
 from collections.abc import Iterable
 
 from ..db.database import Database
