@@ -236,9 +236,9 @@ const struct command command_table[] = {
         "Shrink the database file (offline).\n"
         "No other process may have the database open.\n"
         "It needs free space of up to twice the size of the database.\n"
-        "After a repair of damage it destroys the messages that the rebuild\n"
-        "could not reach, so copy the files first. It then warns, and asks at\n"
-        "a terminal. Without a terminal it continues and needs no --yes.",
+        "If the relay has repaired damage, copy the files first: a vacuum\n"
+        "destroys lost messages that a recovery tool might still find.\n"
+        "In that case it asks at a terminal, but only warns in a script.",
         cli_vacuum},
     {"verify", "DB", 1, 1, READS PRINT, "346", "postbag verify gw.db",
         "Check the message counts, tables and file.\n"

@@ -87,8 +87,8 @@ static int archive_to(
     progress_end();
     if (gone > 0)
         (void)cli_error(CLI_OK,
-            "%jd rows were deleted before they could be archived: raise "
-            "keep_s or keep_rows",
+            "%jd rows were deleted before they could be archived: unless "
+            "coalescing or drop_oldest dropped them, raise keep_s or keep_rows",
             gone);
     errno = x->cause;
     if (errno != 0)

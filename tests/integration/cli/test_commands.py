@@ -643,6 +643,14 @@ class Archive(CliTest):
         self.assertIn("256 rows were deleted before", result.err)
         self.ok("archive", self.db, "--to", self.path("log"))
 
+    def test_archive_names_coalescing_as_a_cause_of_missing_rows(self):
+        self.init()
+        self.sql("INSERT INTO outbox(topic, payload, coalesce)"
+                 " VALUES ('t', '1', 'c'), ('t', '2', 'c'), ('t', '3', 'c')")
+        self.settle(3)
+        result = self.run_cli("archive", self.db, "--to", "-")
+        self.assertRegex(result.err, "2 rows were deleted.*coalescing.*keep_s")
+
 
 class Vacuum(CliTest):
     def test_vacuum_gives_space_back_when_nobody_has_it_open(self):
