@@ -37,18 +37,10 @@ check_authority() {
             "use a CA with keyUsage=keyCertSign,cRLSign"
 }
 
-is_address() {
-    echo "$1" | grep -Eqx '[0-9.]+|\[.*\]'
-}
-
 check_name() {
     file=$(grep -s -m 1 '^certfile ' $broker_file | tr -d '\r' | cut -d' ' -f2-)
     [ -f "$file" ] || return 0
-    if is_address "$1"; then flag=-checkip; else flag=-checkhost; fi
-    # Any listener may serve the name.
-    grep -EhRs --include='*.conf' '^\s*certfile\s' /etc/mosquitto | tr -d '\r' |
-        while read -r _ path; do openssl x509 -in "$path" -noout $flag "$1" 2>&1 || true; done |
-        grep -q 'does match' ||
+    has_certificate_for "$1" ||
         fail "$file is not valid for $1, so gateways cannot connect to that name.
 To upgrade a server that works, run this again with the name in that certificate.
 If no gateway uses the old name, change it with these commands, and run this again:
@@ -56,7 +48,7 @@ If no gateway uses the old name, change it with these commands, and run this aga
     install -m 640 -g mosquitto -t /etc/mosquitto/certs $1.pem $1.key && rm $1.pem $1.key
     sed -Ei 's,^(certfile) .*,\\1 /etc/mosquitto/certs/$1.pem,' $broker_file
     sed -Ei 's,^(keyfile) .*,\\1 /etc/mosquitto/certs/$1.key,' $broker_file
-    sed -Ei '/_BROKER/s,://[[:alnum:].-]+,://$1,' $options
+    sed -Ei '/_BROKER/s,://[[:alnum:].-]+,://$1,' /etc/postbag-backend/*.env
     systemctl restart mosquitto"
 }
 
@@ -125,20 +117,28 @@ reaches_broker_at() {
     esac
 }
 
+# The worker needs only one broker of a list.
 check_connection() {
-    read_broker
-    option POSTBAG_BACKEND_BROKER | grep -Eq '^(mqtts|ssl)://' || return 0
+    need_broker
+    [ -n "$(tls_urls)" ] || return 0
     authority=$(option POSTBAG_BACKEND_CA_FILE)
     certificate=$(option POSTBAG_BACKEND_CERT_FILE)
     key=$(option POSTBAG_BACKEND_KEY_FILE)
     check_worker_certificate
-    if reaches_broker_at "$broker_host"; then return; fi
-    reaches_broker_at 127.0.0.1 ||
-        fail "the worker cannot connect to $broker_host:$broker_port. Make $options agree" \
-            "with the listener in $(files_with '(listener|port)\s'), run" \
-            "'systemctl restart mosquitto', and run this again. OpenSSL reports: $said"
-    warn "$broker_host does not resolve to this server yet, and the worker waits until it does;" \
-        "correct DNS and the firewall, or add '127.0.0.1 $broker_host' to /etc/hosts"
+    for url in $(tls_urls); do
+        read_broker "$url"
+        if reaches_broker_at "$broker_host"; then return; fi
+    done
+    for url in $(tls_urls); do
+        read_broker "$url"
+        reaches_broker_at 127.0.0.1 || continue
+        warn "$broker_host does not resolve to this server yet, and the worker waits until it does;" \
+            "correct DNS and the firewall, or add '127.0.0.1 $broker_host' to /etc/hosts"
+        return
+    done
+    fail "the worker cannot connect to $(tls_urls | paste -sd,). Make $options agree" \
+        "with the listener in $(files_with '(listener|port)\s'), run" \
+        "'systemctl restart mosquitto', and run this again. OpenSSL reports: $said"
 }
 
 # A unit counts as started before its program has read the options and loaded the handler.

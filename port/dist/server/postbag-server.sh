@@ -7,6 +7,8 @@ export PATH="/usr/local/bin:$PATH:/usr/sbin"
 options=/etc/postbag-backend/main.env
 # This file exists while a new server is only partly restored.
 unfinished=/var/lib/postbag-restore.unfinished
+# A backup names its server by this.  Machines from one template may share their machine-id.
+server_id=/var/lib/postbag-server.id
 
 fail() {
     printf '%s: %s\n' "${0##*/}" "$*" >&2
@@ -34,19 +36,62 @@ add_user() {
             --home-dir /var/lib/postbag-backend postbag-backend
 }
 
-# Prints a variable of main.env, which is not a shell script.
+need_backend() {
+    /opt/postbag-backend/bin/postbag-backend --version >/dev/null 2>&1 ||
+        fail "the back end does not start, as after an upgrade of Python;" \
+            "first run port/dist/server/install again"
+}
+
+# option NAME [FILE] prints a variable of main.env or FILE, which is not a shell script.
 option() {
-    sed -En "s/\s+$//; s/^\s*$1\s*=\s*//p" $options | tail -n 1 |
+    sed -En "s/\s+$//; s/^\s*$1\s*=\s*//p" "${2:-$options}" | tail -n 1 |
         sed -E "s/^['\"](.*)['\"]$/\1/"
 }
 
-# Sets broker_host and broker_port to the address that the worker connects to.
+# Prints the URLs of the brokers in these files, each once.
+broker_urls() {
+    for file; do option POSTBAG_BACKEND_BROKER "$file" && echo; done |
+        tr , '\n' | awk 'NF && !seen[$1]++ { print $1 }'
+}
+
+need_broker() {
+    [ -n "$(broker_urls $options)" ] || fail "$options names no broker; set POSTBAG_BACKEND_BROKER"
+}
+
+# Prints main.env's URLs for MQTT over TLS, without WebSockets.
+tls_urls() {
+    broker_urls $options | sed -En '/^(mqtts|ssl|tls):/Ip'
+}
+
+# Sets broker_host and broker_port from a URL.
 read_broker() {
-    address=$(option POSTBAG_BACKEND_BROKER | sed -E 's|^\w+://||; s|.*@||; s|/.*||')
-    [ -n "$address" ] || fail "$options names no broker; set POSTBAG_BACKEND_BROKER"
+    address=$(echo "$1" | sed -E 's|^\w+://||; s|.*@||; s|/.*||')
     broker_host=$(echo "$address" | sed -E 's/:[0-9]+$//')
-    broker_port=8883
+    case $1 in
+    mqtt:* | tcp:*) broker_port=1883 ;;
+    ws:*) broker_port=80 ;;
+    wss:*) broker_port=443 ;;
+    *) broker_port=8883 ;;
+    esac
     [ "$address" = "$broker_host" ] || broker_port=${address##*:}
+}
+
+is_address() {
+    echo "$1" | grep -Eqx '[0-9.]+|\[.*\]'
+}
+
+# is_listening HOST PORT
+is_listening() {
+    /usr/bin/python3 -Ic 'import socket, sys; socket.create_connection(tuple(sys.argv[1:]), 20)' \
+        "$@" 2>/dev/null
+}
+
+# Any listener of the local broker may have the certificate for this name.
+has_certificate_for() {
+    if is_address "$1"; then flag=-checkip; else flag=-checkhost; fi
+    grep -EhRs --include='*.conf' '^\s*certfile\s' /etc/mosquitto | tr -d '\r' |
+        while read -r _ path; do openssl x509 -in "$path" -noout $flag "$1" 2>&1 || true; done |
+        grep -q 'does match'
 }
 
 restart_broker() {
@@ -79,20 +124,36 @@ need_postgresql() {
     sql -c '' || fail "PostgreSQL does not answer; run 'systemctl restart postgresql'"
 }
 
+# database_setting KEY VARIABLE prints a setting of the worker's connection.  As in libpq,
+# the URL's query overrides the rest of the URL, which overrides the variable.
+database_setting() {
+    value=$(option POSTBAG_BACKEND_DB | sed -En '
+        s#^\w+://(([^:/@]*)[^/@]*@)?(\[([^]]*)\]|([^:/?]*)):?([^/?]*)/?([^?]*)\??#user=\2\&host=\4\5\&port=\6\&dbname=\7\&#
+        s#%2F#/#gI; s/&/\n/gp' | sed -En "s/^$1=(.+)/\1/p" | tail -n 1)
+    echo "${value:-$(option "$2")}"
+}
+
+is_local_postgresql() {
+    case ${1%/} in
+    '' | localhost | 127.0.0.1 | ::1 | /run/postgresql | /var/run/postgresql) ;;
+    /*) sql -c 'SHOW unix_socket_directories' | tr ', ' '\n' | grep -Fqx -e "${1%/}" -e "${1%/}/" ;;
+    *) return 1 ;;
+    esac
+}
+
 uses_local_database() {
-    [ -z "$(option 'PG(HOST|HOSTADDR|PORT|SERVICE)')" ] &&
-        option POSTBAG_BACKEND_DB | grep -Ev '[?&](host|hostaddr|port|dbname|service)=[^/]' |
-        grep -Eqx 'postgres(ql)?://([^/]*@)?(localhost|127\.0\.0\.1)?(:5432)?/fleet(\?.*)?'
+    option POSTBAG_BACKEND_DB | grep -Eq '^postgres(ql)?://' &&
+        [ "$(database_setting dbname PGDATABASE)" = fleet ] &&
+        [ -z "$(database_setting service PGSERVICE)" ] &&
+        database_setting port PGPORT | grep -Eqx '(5432)?' &&
+        is_local_postgresql "$(database_setting host PGHOST)" &&
+        is_local_postgresql "$(database_setting hostaddr PGHOSTADDR)"
 }
 
 # Prints the role that the worker logs in as.
 worker_role() {
     role=
-    if [ -e $options ]; then
-        role=$(option POSTBAG_BACKEND_DB |
-            sed -En 's/.*[?&]user=([^&]*).*/\1/p; s|^\w+://([^:/@]*)[^/]*@.*|\1|p')
-        role=${role:-$(option PGUSER)}
-    fi
+    if [ -e $options ]; then role=$(database_setting user PGUSER); fi
     echo "${role:-postbag-backend}"
 }
 

@@ -186,11 +186,19 @@ class Factory(Case):
         self.issue("a")
 
     def test_names_of_the_server_get_a_warning(self):
-        self.shell("mkdir postbag-backend; echo POSTBAG_BACKEND_BROKER="
-                   "mqtts://b.example:8883 >postbag-backend/main.env")
-        for verb in "issue", "revoke":
-            self.assertIn("worker's name", self.authority(verb, "backend"))
-            self.assertIn("broker's name", self.authority(verb, "b.example"))
+        self.shell("mkdir postbag-backend; cd postbag-backend;"
+                   " touch backend2.key; echo POSTBAG_BACKEND_BROKER="
+                   "mqtts://a.example,mqtts://b.example:8883 >main.env")
+        for name, owner in (("backend", "worker"), ("backend2", "worker"),
+                            ("a.example", "broker"), ("b.example", "broker")):
+            for verb in "issue", "revoke":
+                with self.subTest(name=name, verb=verb):
+                    self.assertIn(f"{owner}'s name",
+                                  self.authority(verb, name))
+
+    def test_revoke_ends_with_its_outcome(self):
+        self.issue("a")
+        self.assertRegex(self.authority("revoke", "a"), r"Revoked a\.\n\Z")
 
     def test_unrecorded_certificate_is_not_handed_out(self):
         self.shell("touch postbag-ca/issued")

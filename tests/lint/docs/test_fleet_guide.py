@@ -36,13 +36,15 @@ def steps(heading):
 
 
 ISSUE, SIGN, PROVISION, ASK = steps("## Add a gateway")
-BACK_UP, RESTORE, NEW_SERVER, RECOVER = steps("## Back up and restore")
+BACK_UP, _, REHEARSE, RESEND, RESTORE, NEW_SERVER, RECOVER = steps(
+    "## Back up and restore")
 RETIRE, REPLACE = steps("## Replace or retire a gateway")
 INSTALL = steps("## The server")[0].splitlines()[0]
 INSTALL_STARTER, ENABLE_STARTER = pages.only_block(
     STARTER, "## Install the service", "sh").splitlines()
 
-ADDRESSES = {"server": "192.0.2.1", "gw1": "192.0.2.10", "gw2": "192.0.2.11"}
+ADDRESSES = {"server": "192.0.2.1", "gw1": "192.0.2.10", "gw2": "192.0.2.11",
+             "spare": "192.0.2.2"}
 HOSTS = "192.0.2.1 broker.example.com db.example.com fleet.example.com"
 TIMERS = ("receipt_s = 2s\nack_delay_ms = 100\nstart_jitter_ms = 1\n"
           "reconnect_cap_ms = 3s")
@@ -158,6 +160,12 @@ class Case(harness.CliTest):
         return list(map(uuid.UUID, self.sql(
             "SELECT id FROM postbag_message").split()))
 
+    def wait_for_receipts(self, gateway):
+        gateway.shell.until(
+            "postbag status -o json | grep -oE"
+            " '\"(pending|unconfirmed)\": ?[0-9]+' | tr -dc 0-9 | tr -s 0",
+            "0")
+
     def assert_all_arrive_once(self):
         """Also waits for the receipts, after which only `recover` resends."""
         for gateway in self.python, self.starter:
@@ -165,10 +173,7 @@ class Case(harness.CliTest):
                 gateway, "SELECT hex(id) FROM outbox"
                 " WHERE topic GLOB '*/data/*' OR topic GLOB '*/evt/*'"
             ).split()))
-            gateway.shell.until(
-                "postbag status -o json | grep -oE"
-                " '\"(pending|unconfirmed)\": ?[0-9]+' | tr -dc 0-9 | tr -s 0",
-                "0")
+            self.wait_for_receipts(gateway)
         stored = self.stored()
         self.assertEqual(self.put - set(stored), set())
         self.assertEqual(len(stored), len(set(stored)))
@@ -331,9 +336,9 @@ class Fleet(Case):
         self.server.boot()
         shell = self.server.shell
         self.assertIn("Repeat each revocation", shell.output(NEW_SERVER))
-        shell.run("systemctl is-active postbag-backup.timer")
         shell.until("systemctl show -p LimitNOFILE mosquitto", "100000")
         self.recover()
+        shell.run("systemctl is-active postbag-backup.timer")
         self.assert_refused("postbag-replace gw1", "needs the CA's key")
         shell.save("ca.key", key)
 
@@ -462,6 +467,51 @@ class Upgrade(Case):
         self.dose(4)
         shell.run("postbag-restore .")
 
+    def test_server_and_backup_of_release_0_9(self):
+        git_history.extract("0.9.0", self.server.root / "root/old", "port")
+        install_old = INSTALL.replace(f"{machines.SOURCE}/port", "/root/old")
+        recover = RECOVER.replace("2 done", "1 done")
+        shell = self.server.shell
+        shell.follow(SERVER.replace(INSTALL, install_old))
+        shell.commands(ISSUE)
+        self.python = self.python_image()
+        self.provision(self.python, "gw1", 1024)
+        self.dose(1)
+        shell.run(f"postbag-backup && mv $(ls -d {BACKUPS}/*Z | tail -1)"
+                  " backup")
+
+        state = ("tar -cP /etc/postbag* /etc/mosquitto /etc/hosts | sha256sum;"
+                 " systemctl show -p MainPID mosquitto;"
+                 " systemctl is-active postbag-backup.timer")
+        old_state, old_breaks = shell.output(state), self.breaks()
+        self.assertIn("Installed, and restarted", shell.output(INSTALL))
+        shell.run(f"diff -r -x __pycache__ {machines.SOURCE}/port/backend/"
+                  "postbag_backend /opt/postbag-*/lib/*/*/postbag_backend")
+        self.dose(2)
+        self.assertLessEqual(self.breaks(), old_breaks)
+        shell.commands(ASK + BACK_UP)
+
+        stored = set(self.stored())
+        shell.run("postbag-restore backup")
+        self.assertLess(set(self.stored()), stored)
+        self.assertEqual(shell.output(state), old_state)
+        shell.commands(recover)
+        self.assertLessEqual(stored, set(self.stored()))
+
+        shutil.copytree(self.server.root / "root", self.path("home"))
+        self.server.remove()
+        self.server = self.machine("server")
+        host("cp", "-aT", self.path("home"), self.server.root / "root")
+        self.server.boot()
+        self.server.shell.commands(NEW_SERVER + recover)
+        self.assertLessEqual(stored, set(self.stored()))
+
+        self.server.shell.run(f"postbag-backup && {install_old} &&"
+                              f" postbag-restore $(ls -d {BACKUPS}/*Z | sed q)"
+                              " && systemctl start postbag-backend@main")
+        self.dose(3)
+        self.assert_doses("1,2,3")
+
     def breaks(self):
         return set(self.sql("TABLE postbag_break").splitlines())
 
@@ -471,8 +521,8 @@ def main():
     if os.geteuid() != 0:
         print("skipped: only root can boot the machines")
         sys.exit(77)
-    machines.isolate(
-        [*PACKAGES, "libpaho-mqtt1.3", "sqlite3", "nginx", "curl"])
+    machines.isolate([*PACKAGES, "libpaho-mqtt1.3", "sqlite3", "nginx", "curl",
+                      "rsync", "openssh-client", "dropbear"])
     unittest.main(verbosity=2)
 
 

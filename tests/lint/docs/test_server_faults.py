@@ -32,7 +32,10 @@ class Install(Case):
     def test_mistyped_name(self):
         self.assertRegex(self.shell.output(INSTALL.replace("broker", "brkr")),
                          "(?s)warning.*/etc/hosts.*Installed")
+        second = OPTIONS.replace("main", "second")
+        self.shell.run(f"cp {OPTIONS} {second}")
         self.assert_printed_commands_repair("not valid for broker.example.com")
+        self.shell.run(f"cmp {OPTIONS} {second}")
 
     def test_database_of_another_role(self):
         self.sql("CREATE DATABASE fleet", "postgres")
@@ -222,6 +225,7 @@ class Backup(Case):
         shell.run("mv /etc/postbag-ca /etc/postbag-backend .")
         self.assert_refused(NEW_SERVER, "end of file")
         self.assert_refused("postbag-backup", "partly restored")
+        self.assertNotIn("systemctl enable", shell.output(INSTALL))
         shell.run(f"cp fleet.dump backup && {NEW_SERVER}")
         self.assert_works()
 
