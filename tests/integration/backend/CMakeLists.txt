@@ -92,5 +92,6 @@ postbag_label(prove backend_small_disk)
 postbag_add_process_test(backend_restores_relay ${test}_restores_relay.py Sqlite)
 postbag_add_process_test(backend_restores_relay_postgresql
   ${test}_restores_relay.py Postgresql)
-postbag_label(prove backend_restores_relay_postgresql)
+postbag_add_process_test(backend_verdicts ${test}_restores_relay.py Verdicts)
+postbag_label(prove backend_restores_relay_postgresql backend_verdicts)
 postbag_add_process_test(backend_failover ${test}_restores_relay.py Failover)

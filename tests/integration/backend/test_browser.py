@@ -15,9 +15,11 @@ import backend  # noqa: F401
 import rig
 import scene
 from postbag_backend.cli.verbs import open_database
-from postbag_backend.store import schema
+from postbag_backend.store import recovery, schema
+from postbag_backend.web.problems import PROBLEMS
+from samples import health
 
-DESKTOP, PHONE = 1200, 360
+DESKTOP, TABLET, PHONE = 1200, 960, 360
 # A script that returns the text, the text colour and the background colour of
 # each visible element that has text.
 COLOURS = """
@@ -28,6 +30,17 @@ const fill = e => {
 return [...document.querySelectorAll('body *')]
   .filter(e => e.offsetParent && [...e.childNodes].some(n => n.nodeType == 3))
   .map(e => [e.textContent, getComputedStyle(e).color, fill(e)]);"""
+# A script that returns the words that continue on a second line. Ids may.
+BROKEN_WORDS = """
+const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+const range = document.createRange(), broken = [];
+while (texts.nextNode())
+  for (const word of texts.currentNode.data.matchAll(/\\b[a-z_]{5,}\\b/gi)) {
+    range.setStart(texts.currentNode, word.index);
+    range.setEnd(texts.currentNode, word.index + word[0].length);
+    if (range.getClientRects().length > 1) broken.push(word[0]);
+  }
+return broken;"""
 
 
 @contextlib.contextmanager
@@ -125,6 +138,24 @@ class Page(unittest.TestCase):
         self.show("", PHONE)
         self.assertEqual(self.find("td").text, "pump-0412")
         self.assertLess(self.find("td").location["y"], 600)
+
+    def test_no_word_is_broken_and_no_backtick_is_shown(self):
+        place = self.enterContext(tempfile.TemporaryDirectory()) + "/a.db"
+        with contextlib.closing(open_database(place, True)) as db:
+            schema.create(db)
+            scene.ordinary(db)
+            scene.receive(db, health(problems=dict.fromkeys(
+                sorted(PROBLEMS, key=len)[-8:], "WARNING")))
+            with db.transaction():
+                recovery.start(db)
+        self.port = self.enterContext(scene.served(place))
+        for width, path in itertools.product(
+                (DESKTOP, TABLET, PHONE),
+                ("", "gateway?name=a", "gateway?name=pump-0412")):
+            with self.subTest(width=width, path=path):
+                self.show(path, width)
+                self.assertEqual(self.script(BROKEN_WORDS), [])
+                self.assertNotIn("`", self.find("main").text)
 
     def test_page_reloads_itself(self):
         with mock.patch("postbag_backend.web.layout.REFRESH_S", 1):

@@ -6,6 +6,7 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import time
 from pathlib import Path
 
 import backend
@@ -40,7 +41,7 @@ def pump(db, message):
 
 
 class Board:
-    def __init__(self, test, name, command=rig.COMMAND):
+    def __init__(self, test, name, command=rig.COMMAND, options=OPTIONS):
         self.test, self.name, self.command = test, name, command
         self.folder = Path(f"board{len(test.boards)}").resolve()
         self.folder.mkdir()
@@ -48,7 +49,7 @@ class Board:
         test.boards.append(self)
         (self.folder / "ini").write_text(GATEWAY.format(
             name=name, uri=test.mosquitto.uri(),
-            options=OPTIONS.format(name=name),
+            options=options.format(name=name),
             mqtt=(SECTION + PUMP).format(name=name)))
         self.call("init")
         self.start()
@@ -165,7 +166,7 @@ class Sqlite(Case):
         self.assert_stored(lost=purged.readings[20:-len(kept)])
         self.assertEqual(self.losses(), {"purged": "lost_confirmed"})
         self.recover("--dismiss=purged", 0)
-        self.assertIn("replaced is a new board", self.recover("--wait", 3))
+        self.assertIn("replaced was replaced", self.recover("--wait", 3))
         self.recover("--dismiss=replaced", 0)
         self.recover("--wait", 0)
         self.wait_rows("postbag_request WHERE name = 'resend'", 6)
@@ -220,6 +221,49 @@ class Postgresql(Sqlite):
     def setUp(self):
         super().setUp()
         self.use(self.url)
+
+
+class Verdicts(Case):
+    def await_report(self, board):
+        """Waits until a recovery would begin after the earlier messages."""
+        now_ms = int(time.time() * 1000)
+
+        def has_advanced():
+            self.send(1, board)
+            return self.sql("SELECT 1 FROM postbag_mark WHERE gateway ="
+                            f" '{board.name}' AND report_ms > {now_ms}")
+        rig.wait_for(has_advanced, "a health report", interval=0.5)
+
+    def test_only_purged_messages_are_lost_for_good(self):
+        worker = self.run_worker()
+        options = OPTIONS.replace("keep_s = 7d", "keep_rows = 100")
+        options = options.replace("window = 16", "window = 100")
+        first, later, whole = (Board(self, name, options=options)
+                               for name in ("first", "later", "whole"))
+        self.send(300, later, whole)
+        for board in self.boards:
+            board.call("put", f"gw/{board.name}/alarm", "--priority=3", "-mx")
+        for board in self.boards:
+            self.await_report(board)
+        self.back_up()
+        for flag in "--ttl=2s", *["--coalesce=level"] * 3:
+            whole.call("put", "gw/whole/level", flag, "-mx")
+            self.send(1, whole)
+        self.send(600, first, later)
+        for board in first, later:
+            rig.wait_for(lambda: not board.sql(
+                "SELECT seq FROM outbox WHERE payload = ?",
+                board.readings[-600]), "the purge", interval=0.1)
+        worker.end()
+        self.restore()
+        self.run_worker()
+        self.send(1, whole)
+        rig.wait_for(lambda: self.losses().get("whole") == "lost_confirmed",
+                     "the loss is reported")
+        self.recover("--wait", 3)
+        self.assertCountEqual(self.losses(), ["first", "later"])
+        self.wait_rows("postbag_message WHERE topic = 'gw/whole/data'",
+                       len(whole.readings))
 
 
 class Failover(Case):

@@ -62,4 +62,4 @@ def _resent(given: dict[str, Any], detail: str, now_ms: int) -> Outcome:
     if purged:
         return Outcome("answered", f"{detail}; older ones are deleted",
                        oldest_ms)
-    return Outcome("answered", f"{detail}; it never had older ones")
+    return Outcome("answered", f"{detail}; it has deleted none")

@@ -7,10 +7,10 @@ from ..push import state
 from ..report import span
 from ..store import consumers, overview, recovery
 from ..store.overview import Record
-from .layout import (badge, document, error_text, foreign, notice, section,
-                     severity)
+from .layout import (advice, badge, document, error_text, foreign, notice,
+                     section, severity)
 from .markup import Html, join, number, relative_time, tag, url
-from .problems import meaning, remedy
+from .problems import code_name, meaning, remedy
 from .queries import ROWS
 from .server import Query, Response
 
@@ -37,7 +37,7 @@ WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
 PUSH = ("Host", "State:state", "Waiting", "Oldest", "Heartbeat", "Reason:wide")
 NO_MATCH = join("No gateway matches. To find a message, run ",
                 tag("code", "postbag-backend messages NAME ID"), ".")
-REMEDIES = ("Problem", "Meaning:wide", "Remedy:wide")
+REMEDIES = ("Problem:wide", "Remedy:wide", "Name")
 GATEWAYS = ("Gateway", "State:state", "Problems:wide", "Last contact",
             "Last message", "Report", "Backlog:number", "Commands:number",
             "Dead letters:number")
@@ -63,8 +63,8 @@ def render(db: Database, query: Query) -> Response:
                 + state.problems(db, push))
     return document(
         "Fleet", now_ms, tag("h1", "Fleet"),
-        *(tag("p", error_text(text[0].upper() + text[1:]), class_="alarm")
-          for text in problems),
+        *(tag("p", advice(error_text(text[0].upper() + text[1:])),
+              class_="alarm") for text in problems),
         _tiles(totals, show), gateways,
         section("Workers", None, WORKERS,
                 [_worker(each, now_ms) for each in workers],
@@ -124,7 +124,7 @@ def _remedies(gateways: list[Record], now_ms: int) -> Html | None:
     """One row for each kind of problem among these gateways."""
     names = dict.fromkeys(name for each in gateways
                           for name in each["problems"])
-    rows = [(foreign(name), meaning(name, {}, now_ms), remedy(name))
+    rows = [(meaning(name, {}, now_ms), remedy(name), code_name(name))
             for name in list(names)[:ROWS]]
     return section("What to do", None, REMEDIES, rows, "") if rows else None
 

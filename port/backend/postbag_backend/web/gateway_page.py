@@ -9,10 +9,10 @@ from ..settings import verbs as settings
 from ..store import losses, message_index, messages
 from ..store.overview import Record
 from . import queries
-from .layout import (badge, document, error_text, foreign, notice, section,
-                     severity)
+from .layout import (advice, badge, document, error_text, foreign, notice,
+                     section, severity)
 from .markup import Html, join, number, relative_time, tag
-from .problems import meaning, remedy
+from .problems import code_name, meaning, remedy
 from .server import Query, Response
 
 REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
@@ -86,7 +86,7 @@ def _problems(row: Record, health: dict[str, Any], now_ms: int) -> Html:
     return section(
         "Problems", None,
         ("Problem", "State:state", "Meaning:wide", "Remedy:wide"),
-        [(foreign(name), severity(levels[name]),
+        [(code_name(name), severity(levels[name]),
           join(meaning(name, row, now_ms), details.get(name)),
           remedy(name, row["gateway"]))
          for name in sorted(levels, key=lambda name: -levels[name])],
@@ -102,7 +102,8 @@ def _messages(db: Database, name: str, now_ms: int) -> Html:
     note = (messages.NOT_STORED if messages.only_handlers(db)
             else None if message_index.exists(db) else messages.UNINDEXED)
     return section(
-        "Newest messages", note, ("Topic", "Received", "Bytes:number", "Id"),
+        "Newest messages", advice(note),
+        ("Topic", "Received", "Bytes:number", "Id"),
         [(foreign(each["topic"]), relative_time(each["received_ms"], now_ms),
           number(each["bytes"]), foreign(each["id"]))
          for each in messages.newest(db, name, MESSAGES)],

@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 
 from ..report import SEVERITIES
-from .markup import Html, join, table, tag, url, utc
+from .markup import Html, escape, join, table, tag, url, utc
 from .server import Response
 
 MAX_TEXT = 300
@@ -69,6 +69,12 @@ def foreign(value: object) -> Html | None:
         return None
     text = str(value)
     return tag("bdi", text[:MAX_TEXT], "…" * (len(text) > MAX_TEXT))
+
+
+def advice(text: object) -> Html:
+    """Shows the last words in backticks as code. Earlier ones may be names."""
+    return Html(re.sub("`([a-z -]+)`(?=[^`]*$)", r"<code>\1</code>",
+                       escape(text)))
 
 
 def error_text(error: object) -> Html | None:

@@ -216,6 +216,12 @@ PROBLEMS = {
         " the gateway.")}
 
 
+def code_name(problem: str) -> Html | None:
+    """A problem's name in `status`. Only an unknown one may need wrapping."""
+    return (tag("code", problem, class_="state") if problem in PROBLEMS
+            else foreign(problem))
+
+
 def meaning(problem: str, row: Record, now_ms: int) -> object:
     """A problem of this gateway as a sentence."""
     if problem != "settings_differ" or not row.get("settings_cause"):
