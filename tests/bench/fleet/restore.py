@@ -85,6 +85,5 @@ class Restore(Outage):
             "resends per gateway, mean": sum(resends) / len(self.busy),
             "resends per gateway, most": max(resends),
             "seconds to recover": self.seconds,
-            "the same, target": max(60, 2 * self.recovery_cpu_s),
             "workers' CPU seconds to recover": self.recovery_cpu_s,
             "workers' CPU us per usual reading": self.usual_cpu_s * 1e6}
