@@ -93,7 +93,9 @@ class BoardCuts(unittest.TestCase):
         self.assertEqual(os.listdir(self.data), ["lost+found"])
 
     def test_cuts_by_hand_pass_with_the_storage_flags(self):
-        self.expect(0, "PASSED", "--single-process", "--sector-padding", "2")
+        self.expect(0, rf"(?s)Testing (/dev/loop\d+), mounted on {self.data}\."
+                    r".*PASSED.* data on \1\.",
+                    "--single-process", "--sector-padding", "2")
 
     def test_card_that_ignores_flushes_fails(self):
         self.ignore_flushes()
@@ -143,6 +145,17 @@ class BoardCuts(unittest.TestCase):
         self.expect(2, "not booted again", "--timeout", "5",
                     "--switch", "read never", "1")
         self.assert_writer_was_stopped()
+
+    def test_login_that_is_refused_after_a_cut_shows_its_error(self):
+        key = self.folder / "new-key"
+
+        def change_key():
+            key.touch()
+            self.end_writer()
+        self.login[-1] = (f"if [ -e {key} ]; then echo Host key verification"
+                          " failed. >&2; exit 255; fi; " + self.login[-1])
+        self.expect(2, "not booted again.*Host key verification failed",
+                    "--timeout", "5", "1", on_request=change_key)
 
     def test_missing_postbag_names_the_option(self):
         self.expect(2, "not found.*--postbag", "--postbag", "absent", "1")
