@@ -7,6 +7,7 @@ relay.
 Mocks replace procd, `logger`, `sleep` and the mount tables. Another test,
 musl_guest, runs the BusyBox script without mocks.
 """
+import contextlib
 import os
 import pwd
 import select
@@ -29,9 +30,12 @@ for name in open_instance set_param close_instance send_signal; do
     eval "procd_$name() { printf '%s\t' $name \"\$@\"; echo; }"
 done
 start() { start_service; }
+# Like procd, the default sees only the supervisor.
+status_service() { echo running; }
 initscript=$1
 . "$1"
-"$2"
+shift
+"$@"
 """
 
 
@@ -225,12 +229,14 @@ class Procd(Case):
         super().setUp()
         self.install(PROCD)
 
-    def requests(self, function):
+    def requests(self, *words, code=0):
         done = subprocess.run(
-            ["sh", "-u", "-c", RC_COMMON, "rc.common", self.script, function],
-            check=True, capture_output=True, text=True, timeout=60,
+            ["sh", "-u", "-c", RC_COMMON, "rc.common", self.script, *words],
+            check=False, capture_output=True, text=True, timeout=60,
             env=self.env)
-        return [line.split("\t")[:-1] for line in done.stdout.splitlines()]
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return [line.removesuffix("\t").split("\t")
+                for line in done.stdout.splitlines()]
 
     def test_both_scripts_are_executable_and_share_their_supervisor_code(self):
         self.assertTrue(os.access(PROCD, os.X_OK))
@@ -252,19 +258,39 @@ class Procd(Case):
         self.assertIn(["send_signal", "postbag"],
                       self.requests("reload_service"))
 
-    def test_procd_service_logs_each_event_at_the_right_syslog_priority(self):
+    @contextlib.contextmanager
+    def instance(self):
         params = {r[1]: r[2:] for r in self.requests("start_service")
                   if r[0] == "set_param"}
         env = dict(pair.split("=", 1) for pair in params["env"])
         with subprocess.Popen(params["command"],
                               env={"PATH": self.env["PATH"], **env}) as child:
             try:
-                self.wait_for_log("daemon.4 waiting for")
-                self.configure()
-                self.wait_for_log("daemon.5 relaying")
+                yield
             finally:
                 child.terminate()
+
+    def test_procd_service_logs_each_event_at_the_right_syslog_priority(self):
+        with self.instance():
+            self.wait_for_log("daemon.4 waiting for")
+            self.configure()
+            self.wait_for_log("daemon.5 relaying")
         self.wait_for_log("daemon.5 stopped")
+
+    def test_status_says_whether_the_relay_runs(self):
+        def status(code, *name):
+            return self.requests("status_service", *name, code=code)[0][0]
+
+        with self.instance():
+            self.wait_for_log("waiting for")
+            self.assertIn("gateway: waiting to start", status(1))
+            self.configure()
+            self.wait_for_log("relaying")
+            self.assertEqual(status(0), "running")
+            self.configure("b")
+            self.assertEqual(status(3), "b: stopped")
+            self.assertEqual(status(0, "gateway"), "running")
+        self.assertEqual(status(3, "gateway"), "gateway: stopped")
 
 
 if __name__ == "__main__":

@@ -180,9 +180,14 @@ static void advise_of_script(const struct plan *p)
         (void)puts("    update-rc.d postbag defaults");
     (void)printf("    %s restart\n", script);
     if (p->init == INIT_PROCD)
-        (void)puts("\nList these files, " PLAN_CONFIG_FOLDER " and the "
-                   "database's folder in /etc/sysupgrade.conf,\nor a firmware "
-                   "upgrade deletes them.");
+        (void)puts(
+            "\nTo keep the service through a firmware upgrade, add to "
+            "/etc/sysupgrade.conf:\n\n"
+            "    /usr/bin/postbag\n    /etc/init.d/postbag\n"
+            "    /etc/rc.d/*postbag\n    " PLAN_CONFIG_FOLDER "/\n\n"
+            "Keep the database on a separate partition, and off that list. "
+            "Without one,\nlist its folder too, stop the firmware and the "
+            "relay before each upgrade,\nand chown the folder afterwards.");
     if (p->init == INIT_OTHER)
         (void)printf("\nLet your init run `%s start` at each boot.\n", script);
 }
@@ -232,10 +237,11 @@ static void advise_of_image(const struct plan *p)
     (void)printf("\nSet max_bytes in the file to suit the devices' disk. %s, "
                  "and let the relay's user read the file. Each device\n"
                  "creates its own database, and needs a private folder for it:"
-                 "\n\n    install -d -m 700 -o %s %s\n",
+                 "\n\n    mkdir -p %s\n    chmod 700 %s\n    chown %s %s\n",
         p->name_source == NAME_FILE
             ? "Write each device's name\nto " PLAN_NAME_FILE
             : "In the image, leave\n/etc/machine-id empty",
+        AS_WORD(folder), AS_WORD(folder),
         AS_WORD(p->owner.name[0] != '\0' ? p->owner.name : "root"),
         AS_WORD(folder));
 }

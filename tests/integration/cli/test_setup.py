@@ -199,7 +199,8 @@ class File(SetupCase):
         out = self.setup("--name", "${device}", "--owner", "firmware",
                          "--password-file", "/${device}/${x}")
         self.assertFalse(os.path.exists(self.path("data")))
-        self.assertIn(f"-d -m 700 -o firmware {self.path('data')}/\n", out)
+        for command in "mkdir -p", "chmod 700", "chown firmware":
+            self.assertIn(f"    {command} {self.path('data')}/\n", out)
         ini = self.write("device.ini", self.text().replace(
             "= machine-id", "= env:SERIAL"))
         result = self.run_cli("relay", "--check", "-c", ini,
@@ -456,6 +457,14 @@ class Systems(SetupCase):
         self.assertIn("\ndb = /srv/postbag/gateway.db\n", out)
         self.assertIn("echo fw >/etc/postbag/gateway.user\n", out)
         self.assertNotRegex(out, "machine.id|runuser")
+
+    def test_list_for_sysupgrade_has_the_service_and_not_the_database(self):
+        out = self.on("touch /etc/rc.common", "--name=a")
+        _, paths, advice = out.split("sysupgrade.conf")[1].split("\n\n")[:3]
+        self.assertEqual(paths.split(), [
+            "/usr/bin/postbag", "/etc/init.d/postbag", "/etc/rc.d/*postbag",
+            "/etc/postbag/"])
+        self.assertIn("separate partition", advice)
 
     def test_setup_asks_for_a_missing_device_name_on_a_terminal(self):
         script = (f'{BARE} "$0" setup tcp://127.0.0.1:{self.broker().port};'
