@@ -187,6 +187,14 @@ class Shell(Readings):
             self.assertEqual((done.returncode, done.stdout),
                              (65, reason + "\n"))
 
+    def test_note_is_retried_if_od_is_missing(self):
+        done = subprocess.run(
+            ["./commands.sh"], input="x", cwd=self.copy, check=False,
+            env={"PATH": self.copy, "POSTBAG_TOPIC": "gw/gw1/cmd/note"},
+            capture_output=True, text=True, timeout=rig.WAIT_S)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("install od", done.stdout)
+
     def test_control_shell_that_goes_on_is_found_out(self):
         self.spoil("readings.sh", " -bail ", " ")
         with self.assertRaisesRegex(AssertionError, "state, messages"):

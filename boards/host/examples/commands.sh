@@ -6,7 +6,8 @@
 # id are the note's key, so the second run changes nothing.
 set -eu
 
-# Text from the sender enters the SQL only as hex digits.
+# Text from the sender enters the SQL only as hex digits.  OpenWrt lacks od.
+command -v od >/dev/null || { echo "install od, from coreutils"; exit 1; }
 hex() { od -An -v -tx1 | tr -d ' \n'; }
 
 # Exit code 65 rejects the command, and the first line of the output is the
