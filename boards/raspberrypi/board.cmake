@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Build choices for Raspberry Pi OS, as an initial cache:
-#   cmake -C boards/raspberrypi/board.cmake --toolchain ... -B build/pi
+#   cmake -C boards/raspberrypi/board.cmake -DCMAKE_TOOLCHAIN_FILE=... -B build/pi
 
 # The slowest Pi relays far more than an uplink carries; -Os buys nothing here.
 set(CMAKE_BUILD_TYPE Release CACHE STRING "")
