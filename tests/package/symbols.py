@@ -56,7 +56,7 @@ class Symbols(unittest.TestCase):
                 self.assertEqual(exported, {f"{function}@@{NODE}"
                                             for function in expected})
 
-    def test_the_soname_is_the_major_version(self):
+    def test_the_soname_never_changes(self):
         for name in promised():
             with self.subTest(library=name):
                 dynamic = output(READELF, "-d", library(name))

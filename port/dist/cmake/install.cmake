@@ -48,7 +48,7 @@ configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/postbagConfig.cmake.in
   ${PROJECT_BINARY_DIR}/postbagConfig.cmake INSTALL_DESTINATION ${config_dir})
 write_basic_package_version_file(
   ${PROJECT_BINARY_DIR}/postbagConfigVersion.cmake
-  COMPATIBILITY SameMajorVersion)
+  COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_BINARY_DIR}/postbagConfig.cmake
   ${PROJECT_BINARY_DIR}/postbagConfigVersion.cmake
   ${CMAKE_CURRENT_LIST_DIR}/postbagDeps.cmake DESTINATION ${config_dir})
