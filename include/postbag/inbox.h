@@ -79,16 +79,17 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_slow(struct postbag *p,
  */
 POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
 
-/* ---- Replies after outside work ----------------------------------------- */
+/* ---- Kept replies ------------------------------------------------------- */
 
 /**
- * Like postbag_reply(), but it also succeeds when the outbox is full.  Use it
- * if a rollback would not undo the command's work.
+ * Like postbag_reply(), but it also succeeds when the outbox is full.  So the
+ * command's effect does not depend on room for its answer.
  *
  * If the outbox is full, the reply is stored in another table, in the open
  * transaction.  An engine moves this *kept reply* to the outbox when there is
  * room.  The reply's ttl_ms counts from this call.  Kept replies count against
- * inbox_max_rows and inbox_max_bytes.
+ * inbox_max_rows and inbox_max_bytes.  Messages that you put later can overtake
+ * them.
  * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
  *         not queued.  It is only stored with the command, as the answer in
  *         case a duplicate of the command arrives.
@@ -97,8 +98,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
 
 /**
- * Make the engine queue the replies that postbag_reply_or_keep() has stored
- * while the outbox was full.  Only an engine without consumers needs this call;
+ * Make the engine queue the replies that postbag_reply_text() or
+ * postbag_reply_or_keep() has kept.  Only an engine without consumers needs this call;
  * any other engine queues them anyway.  Call it before postbag_start() or the
  * first postbag_step().
  * @return POSTBAG_OK, EINVAL, ESTATE (running)
@@ -237,7 +238,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *         return err; // ENOTFOUND: none is due
  *     err = postbag_end(w, postbag_begin(w) ||
  *         sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) ||
- *         (cmd.response_topic && postbag_reply(w, &cmd, &empty, NULL)) ||
+ *         (cmd.response_topic && postbag_reply_or_keep(w, &cmd, &empty)) ||
  *         postbag_inbox_done(w, cmd.arrival));
  *     if (err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG ||
  *         err == POSTBAG_EREFUSED) { // do not let cmd block later commands

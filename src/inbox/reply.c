@@ -226,6 +226,7 @@ static int put_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
+    const struct postbag_fault earlier = w->db.fault;
     int has_kept = postbag__kept_exists(&w->db);
     int err = has_kept == 1 ? POSTBAG_EFULL : has_kept;
 
@@ -236,6 +237,9 @@ static int put_or_keep(struct postbag_writer *w,
     if (!postbag__in_transaction(&w->db))
         return postbag__fail(
             &w->db.fault, POSTBAG_ENOTXN, "a reply needs an open transaction");
+    /* The full outbox is no fault of this call.  But an earlier fault must stay, since
+     * it decides whether the handler's attempt counts. */
+    w->db.fault = earlier;
     return keep(w, cmd, m, id_out);
 }
 
@@ -308,13 +312,7 @@ int postbag_reply(struct postbag_writer *w, const struct postbag_command *cmd,
 int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
-    int err = answer(w, cmd, m, 1, NULL);
-
-    /* The call has succeeded, so clear the fault.  If the outbox was full, the put
-     * has set a fault even though the reply was then kept in inbox_reply. */
-    if (err == POSTBAG_OK)
-        memset(&w->db.fault, 0, sizeof(w->db.fault));
-    return err;
+    return answer(w, cmd, m, 1, NULL);
 }
 
 enum postbag_outcome postbag_reply_text(struct postbag_writer *w,
@@ -327,7 +325,7 @@ enum postbag_outcome postbag_reply_text(struct postbag_writer *w,
 
     if (cmd != NULL && cmd->response_topic == NULL)
         return POSTBAG_DONE;
-    int err = postbag_reply(w, cmd, &m, NULL);
+    int err = postbag_reply_or_keep(w, cmd, &m);
     if (err == POSTBAG_OK)
         return POSTBAG_DONE;
     if (err == POSTBAG_ETOOBIG)

@@ -10,14 +10,23 @@ import rig
 import test_setup
 
 
+def correct_unit_test(path):
+    """Makes the edit that Upgrading asks for. Up to 0.9.0, one case expects
+    that a command waits if its reply has no room."""
+    path.write_text(path.read_text("utf-8").replace(
+        "POSTBAG_RETRY);\n    assert_false(is_open(w))",
+        "POSTBAG_DONE);\n    assert_true(is_open(w))"), "utf-8")
+
+
 class Starter(test_setup.Case):
     version = "0.7.0"
 
     def build(self, archive):
         work = Path(self.folder, archive.parent.name)
         work.mkdir()
+        subprocess.run(["tar", "-xf", archive], cwd=work, check=True)
+        correct_unit_test(work / "boards/starter/tests/test_commands.c")
         for command in (
-                ["tar", "-xf", archive],
                 ["cmake", "--install", release.BUILD.parents[1],
                  "--prefix", work],
                 ["cmake", "-S", "boards/starter", "-B", "build",

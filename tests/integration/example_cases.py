@@ -307,9 +307,8 @@ class Commands:
         return self.own.rows("SELECT * FROM effect")
 
     def replies(self):
-        return self.own.rows(
-            "SELECT json_extract(headers, '$.causationid'),"
-            " json_extract(headers, '$.correlation_data_hex') FROM outbox")
+        return self.own.rows("SELECT id, lower(hex(correlation_data))"
+                             " FROM inbox_reply WHERE status IS NULL")
 
     def test_redelivered_command_has_one_effect_and_one_reply(self):
         self.prepare_valves()
@@ -404,16 +403,16 @@ class Commands:
         self.wait_states("dead")
         self.assertEqual(self.inbox("attempts"), [(self.MAX_ATTEMPTS,)])
 
-    def test_full_outbox_charges_nobody(self):
+    def test_full_outbox_does_not_hold_up_the_effect(self):
         self.prepare_valves()
         self.own.run("CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN SELECT"
                      " RAISE(ABORT, 'postbag: outbox is full: test'); END")
         self.accept("c1", '{"valve":"inlet","open":true}')
-        process = self.pull()
-        self.assertEqual(process.popen.wait(rig.WAIT_S), LATER)
-        self.assertIn("outbox is full", process.err())
-        self.assertEqual(self.inbox("state, attempts"), [("due", 0)])
-        self.assertEqual(self.effects(), [])
+        self.pull()
+        self.wait_states("done")
+        self.assertEqual(self.inbox("attempts"), [(1,)])
+        self.assertEqual((self.effects(), self.replies()),
+                         ([("inlet", 1)], [("c1", "0102")]))
 
     def after_kill(self):
         """Nothing, where a crash is not counted."""
@@ -445,26 +444,11 @@ class Commands:
 
 
 class ClientCommands(Commands):
-    """A client leaves its replies to the relay, and counts crashes."""
-
-    def replies(self):
-        return self.own.rows("SELECT id, lower(hex(correlation_data))"
-                             " FROM inbox_reply WHERE status IS NULL")
+    """A client also counts crashes."""
 
     def after_kill(self):
         self.own.run("UPDATE inbox SET attempts = 0, due_boot = NULL,"
                      " due_ms = NULL WHERE state = 'due'")
-
-    def test_full_outbox_charges_nobody(self):
-        self.prepare_valves()
-        self.own.run("CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN SELECT"
-                     " RAISE(ABORT, 'postbag: outbox is full: test'); END")
-        self.accept("c1", '{"valve":"inlet","open":true}')
-        self.pull()
-        self.wait_states("done")
-        self.assertEqual(self.inbox("attempts"), [(1,)])
-        self.assertEqual((self.effects(), self.replies()),
-                         ([("inlet", 1)], [("c1", "0102")]))
 
     def test_rejections_have_a_reason(self):
         self.prepare_valves()

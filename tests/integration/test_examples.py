@@ -45,9 +45,9 @@ class C(Commands, Readings):
              'err = (sqlite3_exec(db, "COMMIT; BEGIN IMMEDIATE", 0, 0, 0),'
              " run(db, state, sensor, celsius));")
     NORMAL = ("readings.c", "synchronous = FULL", "synchronous = NORMAL")
-    APART = ("commands.c", "err = run(REPLY);",
+    APART = ("commands.c", "err = run(DESCRIBE);",
              'err = (sqlite3_exec(db, "COMMIT; BEGIN IMMEDIATE", 0, 0, 0),'
-             " run(REPLY));")
+             " run(DESCRIBE));")
     NAME = "gw1"
 
     def argument(self):

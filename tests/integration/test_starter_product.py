@@ -48,6 +48,11 @@ UPDATE = (
         while (access("stuck", F_OK) == 0 && write(2, "stuck\\n", 6))
             sleep(1);
         """),
+    ("hardware.c", "is_filling = is_open;", """
+        if (is_filling != is_open)
+            fputs(is_open ? "valve opens\\n" : "valve closes\\n", stderr);
+        """),
+    ("hardware.c", "#include <pthread.h>", "#include <stdio.h>\n"),
     # A transfer on this bus lasts while the file `busy` exists.
     ("hardware.c", "#include <pthread.h>", "#include <unistd.h>\n"),
     ("hardware.c", "double level = is_filling", """
@@ -141,10 +146,10 @@ class WithUpdate(Case):
         super().setUpClass()
         cls.update = cls.build(STARTER, UPDATE)
 
-    def connect(self):
+    def connect(self, *options):
         self.server = self.broker()
         self.replies = self.subscriber(self.server, topic="gw/gw1/res/#")
-        self.configure(self.server.uri())
+        self.configure(self.server.uri(), *options)
 
     @contextlib.contextmanager
     def running(self, program):
@@ -283,6 +288,22 @@ class Product(WithUpdate):
             self.assertEqual(self.ask("valve", open=True), "accepted")
             busy.unlink()
 
+    def test_valve_and_settings_work_while_the_outbox_is_full(self):
+        self.connect("max_rows = 4")
+        subprocess.run([rig.COMMAND, "pause", self.db_path], check=True)
+        firmware = self.start(self.update)
+        firmware.wait_err("subscribed")
+        topics = [self.send("settings", values={"level_max": limit})
+                  for limit in range(70, 76)]
+        topics.append(self.send("valve", open=True))
+        firmware.wait_err("valve opens")
+        self.assertEqual(self.db.value("SELECT value FROM setting"), 75)
+        self.assertTrue(self.db.rows("SELECT 1 FROM inbox_reply"))
+        subprocess.run([rig.COMMAND, "resume", self.db_path], check=True)
+        self.assertEqual(self.wait_answer(topics[-1]), "accepted")
+        self.assertEqual([one.topic for one in self.replies.messages()],
+                         topics)
+
     def test_hung_handler_stops_the_feeding_and_a_restart_recovers(self):
         self.connect()
         firmware = self.start(self.update)
@@ -336,7 +357,30 @@ class Product(WithUpdate):
         self.assertEqual(done.stderr.count("cannot store"), 1)
 
 
-class FullDisk(Case):
+class FullDisk(WithUpdate):
+    def test_valve_closes_on_a_card_that_another_program_has_filled(self):
+        def refuses_alarm(size):
+            volume.fill(0)
+            return b"full" in subprocess.run(
+                [rig.COMMAND, "put", self.db_path, "gw/gw1/evt/alarm",
+                 "--priority", "1", "-m", size * "x"],
+                capture_output=True, check=False).stderr
+
+        volume = Volume(self.folder, "ext4-1024")
+        self.addCleanup(volume.remove)
+        self.db_path = f"{volume.at}/gw.db"
+        self.connect()
+        firmware = self.start(self.update)
+        firmware.wait_err("subscribed")
+        self.ask("valve", open=True)
+        firmware.wait_err("valve opens")
+        rig.wait_for(lambda: refuses_alarm(16000) and refuses_alarm(1),
+                     "the reserve for alarms is used up")
+        self.assertEqual(self.ask("valve", open=False), "accepted")
+        firmware.wait_err("valve closes")
+        self.assertIn('"level_max":70',
+                      self.ask("settings", values={"level_max": 70}))
+
     def test_watchdog_is_fed_also_after_a_restart(self):
         volume = Volume(self.folder, "ext4-1024")
         self.addCleanup(volume.remove)

@@ -4,6 +4,8 @@
 
 #include "ledger.h"
 #include "names.h"
+#include "postbag/inbox.h"
+#include "postbag/linux.h"
 #include "sql.h"
 
 /* ?1 is the payload. An invalid payload changes no row. */
@@ -56,17 +58,20 @@ static int note_effect(sqlite3 *db, const struct postbag_command *cmd)
 static int answer(struct postbag_writer *w, const struct postbag_command *cmd)
 {
     static const char text[] = "{\"done\":true}";
+    struct postbag_id id;
     const struct postbag_message m = {
         .struct_size = sizeof(m),
+        .id = &id,
         .payload = text,
         .payload_len = sizeof(text) - 1,
         .type = "com.example.done",
         .content_type = "application/json",
         .is_text = 1,
     };
-    struct postbag_id id;
-    int err = postbag_reply(w, cmd, &m, &id);
+    int err = postbag_id_new(postbag_linux_port(), &id);
 
+    if (err == POSTBAG_OK)
+        err = postbag_reply_or_keep(w, cmd, &m);
     /* The sender asked for no reply, or for one on a forbidden topic. */
     if (err == POSTBAG_ENOTFOUND || err == POSTBAG_EREFUSED)
         return POSTBAG_OK;

@@ -22,7 +22,18 @@ enum { MAX_ATTEMPTS = 12, RETRY_BASE_MS = 1000, RETRY_CAP_MS = 300000 };
  * another process has already finished it.
  */
 enum { NEVER = -1, FASTER = -2 };
-enum { NEXT, REPLY, DONE, PUT_OFF, DEAD, CREATE, KEEP, MOVE, STATEMENTS };
+enum {
+    NEXT,
+    REPLY,
+    DONE,
+    PUT_OFF,
+    DEAD,
+    CREATE,
+    KEEP,
+    MOVE,
+    DESCRIBE,
+    STATEMENTS
+};
 
 /* Applies a command whose payload is like {"valve":"inlet","open":true}. */
 static const char move[] =
@@ -34,6 +45,12 @@ static const char move[] =
     " AND json_type(j, '$.open') IN ('true', 'false')";
 
 static const char answer[] = "{\"done\":true}";
+/* Describes the reply, and gives it a random UUID. */
+static const char describe[] =
+    "SELECT json_object('content_type', 'application/json', 'id',"
+    " printf('%08x-%04x-4%03x-8%03x-%012x', random() & 0xffffffff,"
+    " random() & 0xffff, random() & 0xfff, random() & 0xfff,"
+    " random() & 0xffffffffffff))";
 
 static sqlite3 *db;
 static sqlite3_stmt *sql[STATEMENTS];
@@ -95,8 +112,8 @@ static int run(int which)
 {
     int row = sqlite3_step(sql[which]) == SQLITE_ROW;
 
-    /* Set :reply to the result of the REPLY statement, or to NULL if it has none. */
-    if (which == REPLY)
+    /* Set :reply to the result of the statement DESCRIBE. */
+    if (which == DESCRIBE)
         set_bytes(
             ":reply", row ? sqlite3_column_text(sql[which], 0) : NULL, -1, 1);
     return sqlite3_reset(sql[which]);
@@ -117,7 +134,11 @@ static int take(void)
     if (err == SQLITE_OK)
         err = changed_or(NEVER);
     if (err == SQLITE_OK)
-        err = run(REPLY);
+        err = run(DESCRIBE);
+    /* Unlike REPLY, this works while the outbox is full. The relay sends the reply if
+     * its option reply_topics allows that. */
+    if (err == SQLITE_OK)
+        err = run(KEEP);
     if (err == SQLITE_OK)
         err = run(DONE);
     if (err == SQLITE_OK)
@@ -248,13 +269,13 @@ int main(int argc, char **argv)
             "PRAGMA wal_autocheckpoint = 250;", /* limits the WAL if no relay runs */
             NULL, NULL, NULL) ||
         prepare(argv[2], NEXT, DEAD) || prepare(argv[3], CREATE, KEEP) ||
-        sqlite3_prepare_v2(db, move, -1, &sql[MOVE], NULL) || !set_boot()) {
+        sqlite3_prepare_v2(db, move, -1, &sql[MOVE], NULL) ||
+        sqlite3_prepare_v2(db, describe, -1, &sql[DESCRIBE], NULL) ||
+        !set_boot()) {
         (void)fprintf(stderr, "later: %s\n", sqlite3_errmsg(db));
         return 75;
     }
     set_bytes(":consumer", "valve", -1, 1);
-    set_bytes(":allowed", "gw/gw1/res/*", -1, 1);
-    set_bytes(":answer_type", "application/json", -1, 1);
     while (take_one() == SQLITE_OK)
         ;
     return 75;

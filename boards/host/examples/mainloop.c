@@ -45,7 +45,9 @@ static int run(sqlite3 *db, const char *sql)
     return sqlite3_exec(db, sql, NULL, NULL, NULL);
 }
 
-/* Runs inside postbag_work, so on the thread of the loop. */
+/* Runs inside postbag_work, so on the thread of the loop. The event belongs to the
+ * effect, so this command waits while the outbox is full. The reply alone would not
+ * make it wait. */
 static enum postbag_outcome reset(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {

@@ -32,13 +32,13 @@ static void bad_commands_are_rejected(void **state)
     assert_false(is_open(w));
 }
 
-static void command_waits_if_its_reply_has_no_room(void **state)
+static void valve_moves_although_its_reply_has_no_room(void **state)
 {
     struct postbag_writer *w = *state;
 
     refuse_messages(w);
-    assert_int_equal(command(w, "valve", "{\"open\":true}"), POSTBAG_RETRY);
-    assert_false(is_open(w));
+    assert_int_equal(command(w, "valve", "{\"open\":true}"), POSTBAG_DONE);
+    assert_true(is_open(w));
 }
 
 int main(void)
@@ -46,7 +46,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(valve_opens_and_closes),
         TEST(bad_commands_are_rejected),
-        TEST(command_waits_if_its_reply_has_no_room),
+        TEST(valve_moves_although_its_reply_has_no_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -94,6 +94,10 @@ static void try_full_outbox(struct postbag_app *app)
         stored++;
     CHECK(door_opened(app->writer, "a") == POSTBAG_EFULL);
     check_rows(app->db, 6 + stored, 4 + stored);
+    add_command(app->writer, "gw/gw1/res/a");
+    CHECK(!pull(app->writer, add_row));
+    CHECK(count(app->db, "door") == 7 + stored);
+    CHECK(count(app->db, "inbox_reply WHERE status IS NULL") == 1);
 }
 
 int main(int argc, char **argv)

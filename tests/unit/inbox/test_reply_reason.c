@@ -110,7 +110,7 @@ CASE(test_command_name_is_derived_from_the_end_of_the_topic)
     }
 }
 
-CASE(test_postbag_reply_text_asks_for_a_retry_only_if_the_error_is_temporary)
+CASE(test_postbag_reply_text_fails_for_a_bad_reply_but_not_for_a_full_outbox)
 {
     d->c.max_payload = 4;
     d->c.max_rows = 1;
@@ -122,12 +122,31 @@ CASE(test_postbag_reply_text_asks_for_a_retry_only_if_the_error_is_temporary)
     text = "pong";
     ask(d, "cmd/forbidden", "elsewhere");
     ask(d, "cmd/full-outbox", "res/1");
-    assert_string_equal(inbox(d, "group_concat(state)"), "done,dead,dead,due");
-    step_ms(d, 5000);
-    work_all(d);
     assert_string_equal(inbox(d, "group_concat(state)"), "done,dead,dead,done");
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox_reply"), 1);
+    step_ms(d, 5000);
     assert_string_equal(
         sql_text(d->t.app, "SELECT payload FROM outbox WHERE seq = 2"), "pong");
+}
+
+static enum postbag_outcome puts_and_replies(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    int err = postbag_put_text(w, "evt", "");
+    enum postbag_outcome outcome = replies(ctx, cmd, w);
+
+    return err == POSTBAG_OK ? outcome : POSTBAG_RETRY;
+}
+
+CASE(test_own_put_without_room_uses_no_attempt_although_the_reply_was_kept)
+{
+    d->c.max_rows = 1;
+    text = "pong";
+    open_with_consumer(d, "cmd/#", puts_and_replies);
+    ask(d, "cmd/fills-the-outbox", NULL);
+    ask(d, "cmd/waits", "res/1");
+    assert_string_equal(
+        inbox(d, "group_concat(state || attempts)"), "done1,due0");
 }
 
 CASE(test_rejection_reason_reaches_the_sender_as_valid_short_text)

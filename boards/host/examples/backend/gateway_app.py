@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: MIT
 """The application on each gateway of the fleet, in plain SQL."""
+import json
 import sqlite3
 import time
 import uuid
 from pathlib import Path
 
-NEXT, REPLY, DONE = (Path(__file__).resolve().parents[1]
-                     / "commands.sql").read_text().split(";\n")[:3]
+EXAMPLES = Path(__file__).resolve().parents[1]
+NEXT, _, DONE = (EXAMPLES / "commands.sql").read_text().split(";\n")[:3]
+CREATE, KEEP = (EXAMPLES / "replies.sql").read_text().split(";\n")[:2]
 BOOT = uuid.UUID(Path("/proc/sys/kernel/random/boot_id").read_text().strip())
 
 
@@ -27,16 +29,16 @@ class GatewayApp:
     def handle_commands(self) -> None:
         """Records each command's id, and replies with it."""
         values: dict[str, object] = {
-            "consumer": "commands", "boot": BOOT.bytes, "answer_type": None,
+            "consumer": "commands", "boot": BOOT.bytes, "status": None,
             "mono_ms": int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000),
-            "now_ms": int(time.time() * 1000),
-            "allowed": f"gw/{self.name}/res/*"}
+            "now_ms": int(time.time() * 1000)}
         while rows := self.db.execute(NEXT, values).fetchall():
-            values |= {"arrival": rows[0][0], "answer": rows[0][2]}
+            values |= {"arrival": rows[0][0], "answer": rows[0][2],
+                       "reply": json.dumps({"id": str(uuid.uuid4())})}
             with self.db:
                 self.db.execute("INSERT INTO effect VALUES (:answer)", values)
-                replies = self.db.execute(REPLY, values).fetchall()
-                values["reply"] = replies[0][0] if replies else None
+                self.db.execute(CREATE)
+                self.db.execute(KEEP, values)
                 if self.db.execute(DONE, values).rowcount == 0:
                     self.db.rollback()  # it is no longer due
 
