@@ -255,6 +255,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *   outbox is full or storage fails, roll back and retry later; no attempt is
  *   counted.  After a crash or a failed commit the command is either done or
  *   returned again.
+ * - Crashes are not counted, so a command that crashes your program does so after
+ *   every restart.  Prefer a handler, or count each attempt in advance with
+ *   postbag_inbox_put_off().
  * - Outside a transaction this call takes no lock, so slow work can precede
  *   postbag_begin().  That work may then be repeated or wasted, because another
  *   process can take the same command or an operator can discard it.

@@ -8,6 +8,10 @@ export type Consumer = {
     retryBaseMs: number;
     retryCapMs: number;
     /**
+     * Two crashes in a row end a command.
+     */
+    limitsCrashes?: boolean | undefined;
+    /**
      * A first attempt has ended without a crash.
      */
     isProven?: boolean | undefined;
@@ -44,6 +48,8 @@ export type Attempt = {
      * The previous attempt met a lock.
      */
     wasLocked: boolean;
+    followsCrash?: boolean | undefined;
+    topic?: string | undefined;
     error?: string | undefined;
     /**
      * If it is dead.
@@ -113,7 +119,8 @@ export class Inbox {
      * @param {(command: Command) => unknown} handler Returns a payload, a Reply,
      *   or nothing for no reply.
      * @param {{maxAttempts?: number, retryBaseMs?: number, retryCapMs?: number}}
-     *   [options]
+     *   [options] Without maxAttempts, a command is dead after 12 attempts, or
+     *   after two recorded crashes in a row.
      * @returns {this}
      */
     on(consumer: string, handler: (command: Command) => unknown, options?: {

@@ -33,6 +33,7 @@ const BOOKMARK_MS = 60000;
 const REPACK_BYTES = 512;
 const INT64 = 2n ** 63n;
 const CRASHED = "the process ended while the handler ran";
+const CRASHED_AGAIN = `${CRASHED}, twice in a row`;
 const EXPIRED = "expired: it was valid for a shorter time than it waited";
 const FULL = "postbag: outbox is full";
 const STORAGE =
@@ -786,6 +787,7 @@ function checkSettings(db) {
  * @property {number} maxAttempts
  * @property {number} retryBaseMs
  * @property {number} retryCapMs
+ * @property {boolean} [limitsCrashes] Two crashes in a row end a command.
  * @property {boolean} [isProven] A first attempt has ended without a crash.
  * @property {string[]} [knownNames]
  * @property {boolean} [hasExec]
@@ -803,6 +805,8 @@ function checkSettings(db) {
  *   another process has taken the command.
  * @property {number} count What attempts becomes if this one counts.
  * @property {boolean} wasLocked The previous attempt met a lock.
+ * @property {boolean} [followsCrash]
+ * @property {string} [topic]
  * @property {string} [error]
  * @property {"rejected" | "failed" | "expired"} [status] If it is dead.
  * @property {string} [reason] The text for the command's sender.
@@ -876,7 +880,8 @@ class Inbox {
    * @param {(command: Command) => unknown} handler Returns a payload, a Reply,
    *   or nothing for no reply.
    * @param {{maxAttempts?: number, retryBaseMs?: number, retryCapMs?: number}}
-   *   [options]
+   *   [options] Without maxAttempts, a command is dead after 12 attempts, or
+   *   after two recorded crashes in a row.
    * @returns {this}
    */
   on(consumer, handler, options = {}) {
@@ -892,6 +897,7 @@ class Inbox {
       maxAttempts: Number(integer("maxAttempts", maxAttempts, 1, 1000000)),
       retryBaseMs: Number(integer("retryBaseMs", retryBaseMs, 10, 300000)),
       retryCapMs: Number(integer("retryCapMs", retryCapMs, 10, 86400000)),
+      limitsCrashes: options.maxAttempts === undefined,
     });
     return this;
   }
@@ -1042,6 +1048,8 @@ class Inbox {
     if (attempt.error) {
       this.#failed = attempt;
     } else {
+      if (attempt.followsCrash)
+        this.#logAttempt(attempt, "runs again", CRASHED);
       this.#try(attempt, row);
       consumer.isProven ||= attempt.count === 1;
     }
@@ -1053,19 +1061,22 @@ class Inbox {
    * undefined if another process should get the lock first.
    * @type {(consumer: Consumer, row: any) => Attempt | undefined}
    */
-  #prepare(consumer, { arrival, attempts, expired }) {
+  #prepare(consumer, { arrival, attempts, expired, topic }) {
     const before = Number(attempts), found = `${arrival} ${attempts}`;
     const [{ error }] = this.#sql(LAST_ERROR, { arrival });
-    if (error === CRASHED && consumer.awaited !== found) {
+    const followsCrash = error === CRASHED || error === CRASHED_AGAIN;
+    if (followsCrash && consumer.awaited !== found) {
       // The process that counted this attempt may be alive, if its commit
       // stalled until the retry was due.
       consumer.awaited = found;
       return undefined;
     }
     const attempt = { consumer, arrival, stored: before, count: before,
-      wasLocked: error.includes("is locked") };
-    if (before >= consumer.maxAttempts)
+      wasLocked: error.includes("is locked"), followsCrash, topic };
+    if (before >= consumer.maxAttempts
+        || (consumer.limitsCrashes && error === CRASHED_AGAIN))
       return { ...attempt, status: "failed",
+        reason: followsCrash ? CRASHED : undefined,
         error: `${CRASHED}, and it was the last attempt` };
     if (expired)
       return { ...attempt, status: "expired", error: EXPIRED };
@@ -1074,7 +1085,8 @@ class Inbox {
       return { ...attempt, count };
     // A crash leaves no record, so count the attempt first.  This costs a
     // sync, which the case above saves for nearly all commands.
-    this.#sql(PUT_OFF, { arrival, attempts: count, error: CRASHED,
+    this.#sql(PUT_OFF, { arrival, attempts: count,
+      error: consumer.limitsCrashes && followsCrash ? CRASHED_AGAIN : CRASHED,
       delay_ms: backoffMs(consumer, count) });
     return { ...attempt, stored: count, count };
   }
@@ -1225,8 +1237,14 @@ class Inbox {
     });
     this.#failed = undefined;
     if (isOurs)
-      this.#log(`postbag: command ${arrival} of consumer ${consumer.name} ${
-        status ? "is dead" : "will be retried"}: ${error}`);
+      this.#logAttempt(attempt, status ? "is dead" : "will be retried", error);
+  }
+
+  /** @type {(attempt: Attempt, what: string, why: string) => void} */
+  #logAttempt({ arrival, consumer, topic }, what, why) {
+    const shown = String(topic).slice(0, 127).replace(CONTROL, " ");
+    this.#log(`postbag: command ${arrival} of consumer ${consumer.name} ${
+      what}: ${why}; it came on ${shown}`);
   }
 }
 

@@ -46,6 +46,8 @@ _FREE_MS = 110  # SQLite's busy handler tries only every 100 ms
 _BOOKMARK_MS = 60000
 _REPACK_BYTES = 512
 _CRASHED = "the process ended while the handler ran"
+_CRASHED_AGAIN = _CRASHED + ", twice in a row"
+_CRASHES = {_CRASHED: 1, _CRASHED_AGAIN: 2}
 _EXPIRED = "expired: it was valid for a shorter time than it waited"
 _FULL = "postbag: outbox is full"
 _FORKED = ("the database was open during a fork: close all connections before"
@@ -1151,6 +1153,7 @@ class _Consumer:
     max_attempts: int
     retry_base_ms: int
     retry_cap_ms: int
+    limits_crashes: bool  # two crashes in a row end a command
     is_proven: bool = False  # a first attempt has ended without a crash
     known_names: list[str] | None = None
     has_exec: bool = False
@@ -1171,9 +1174,15 @@ class _Attempt:
     count: int  # what attempts becomes if this one counts
     error: str = ""
     status: str = ""  # rejected, failed or expired, if the command is dead
-    reason: str = ""  # the text of the handler's Reject
+    reason: str = ""  # the text for the command's sender
     is_temporary: bool = False
     was_locked: bool = False  # the previous attempt met a lock
+    topic: str = ""  # sanitised for the log
+
+    def log(self, what: str, why: str) -> None:
+        _log.warning(
+            "postbag: command %d of consumer %s %s: %s; it came on %s",
+            self.arrival, self.consumer.name, what, why, self.topic)
 
 
 @dataclasses.dataclass
@@ -1218,21 +1227,26 @@ class Inbox:
         self._failed: _Attempt | None = None  # not yet recorded
 
     def on(self, consumer: str, handler: Callable[[Command], object], *,
-           max_attempts: int = 12, retry_base_ms: int = 1000,
+           max_attempts: int | None = None, retry_base_ms: int = 1000,
            retry_cap_ms: int = 300000) -> Inbox:
         """Set the handler for the relay's section `[consumer NAME]`.
 
         The handler's writes, its reply and the state `done` commit together.
         It returns a payload, a Reply, or None for no reply.
+
+        Without `max_attempts`, a command is dead after 12 attempts, or after
+        two recorded crashes in a row.
         """
         if _text("consumer", consumer) in self._consumers:
             raise ValueError(f"consumer {consumer} already has a handler")
         _check_function("handler", handler)
         self._consumers[consumer] = _Consumer(
             consumer, handler,
-            _integer("max_attempts", max_attempts, 1, 1000000),
+            12 if max_attempts is None
+            else _integer("max_attempts", max_attempts, 1, 1000000),
             _integer("retry_base_ms", retry_base_ms, 10, 300000),
-            _integer("retry_cap_ms", retry_cap_ms, 10, 86400000))
+            _integer("retry_cap_ms", retry_cap_ms, 10, 86400000),
+            limits_crashes=max_attempts is None)
         return self
 
     def step(self) -> bool:
@@ -1331,8 +1345,10 @@ class Inbox:
             found = rows[0]["arrival"], rows[0]["attempts"]
             last_error = self._sql(_LAST_ERROR, arrival=found[0])[0][0]
             attempt = None
-            if last_error != _CRASHED or consumer.awaited == found:
-                attempt = self._prepare(consumer, rows[0])
+            crashes = _CRASHES.get(last_error, 0)
+            if not crashes or consumer.awaited == found:
+                attempt = self._prepare(consumer, rows[0], crashes)
+                attempt.topic = _CONTROL.sub(" ", str(rows[0]["topic"])[:127])
                 attempt.was_locked = "is locked" in last_error
         if attempt is None:
             # The process that counted this attempt may be alive, if its commit
@@ -1343,17 +1359,21 @@ class Inbox:
         if attempt.error:
             self._failed = attempt
         else:
+            if crashes:
+                attempt.log("runs again", _CRASHED)
             self._try(attempt, rows[0])
             consumer.is_proven |= attempt.count == 1
         self._record_failure()
         return True
 
-    def _prepare(self, consumer: _Consumer, row: sqlite3.Row) -> _Attempt:
+    def _prepare(self, consumer: _Consumer, row: sqlite3.Row,
+                 crashes: int) -> _Attempt:
         arrival, before = row["arrival"], row["attempts"]
-        if before >= consumer.max_attempts:
+        in_a_row = crashes if consumer.limits_crashes else 0
+        if before >= consumer.max_attempts or in_a_row == 2:
             return _Attempt(consumer, arrival, before, before,
                             _CRASHED + ", and it was the last attempt",
-                            "failed")
+                            "failed", _CRASHED if crashes else "")
         if row["expired"]:
             return _Attempt(consumer, arrival, before, before, _EXPIRED,
                             "expired")
@@ -1362,7 +1382,8 @@ class Inbox:
         # A crash leaves no record, so count the attempt first.  This costs a
         # sync, which the case above saves for nearly all commands.
         self._sql(_PUT_OFF, arrival=arrival, attempts=before + 1,
-                  delay_ms=consumer.backoff_ms(before + 1), error=_CRASHED)
+                  delay_ms=consumer.backoff_ms(before + 1),
+                  error=_CRASHED_AGAIN if in_a_row else _CRASHED)
         return _Attempt(consumer, arrival, before + 1, before + 1)
 
     def _try(self, attempt: _Attempt, row: sqlite3.Row) -> None:
@@ -1461,7 +1482,5 @@ class Inbox:
                           delay_ms=delay_ms)
         self._failed = None
         if age_ms is not None:
-            _log.warning("postbag: command %d of consumer %s %s: %s",
-                         attempt.arrival, consumer.name,
-                         "is dead" if attempt.status else "will be retried",
-                         error)
+            attempt.log("is dead" if attempt.status else "will be retried",
+                        error)

@@ -105,7 +105,7 @@ static int prepare(struct inbound *in, uint32_t max_payload)
         .loop_limit = config->inbox_loop_limit,
         .retry_base_ms = config->retry_base_ms,
         .retry_cap_ms = config->retry_cap_ms,
-        .max_attempts = max_attempts_of(config->max_attempts),
+        .max_attempts = config->max_attempts,
         .reply_dead = config->reply_dead,
     };
     struct postbag_fault why;

@@ -14,6 +14,9 @@
  * some first attempts are not counted in advance.  count_attempt_first in
  * handling.c says which.
  *
+ * Two recorded crashes in a row end a command, unless max_attempts is set.  A slow
+ * part is exempt, because a reboot may rightly interrupt it.
+ *
  * Slow work.  A consumer may have a function `slow`, which runs before its
  * handler and outside any transaction.  `slow` gets a copy of the command.
  * Using the row itself would keep a statement open, and SQLite could not
@@ -81,6 +84,9 @@ struct handling {
      * the database, because the attempt must then count. */
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
+    /* Set if two crashes in a row end a command of the current consumer. */
+    int limits_crashes;
+    char topic[128]; /* of the current command, sanitised for the log */
     struct unrecorded unrecorded;
     /* Lets a commit use the disk space that is normally kept free for draining the
      * outbox.  The flag is set only for the last try to commit `unrecorded`,

@@ -35,8 +35,8 @@ struct inbox_config {
     /* For the workers. */
     uint32_t retry_base_ms;
     uint32_t retry_cap_ms;
-    uint32_t max_attempts;
-    uint32_t reply_dead; /* 1: also reply to commands that become dead */
+    uint32_t max_attempts; /* 0 if the option is unset */
+    uint32_t reply_dead;   /* 1: also reply to commands that become dead */
 };
 
 /* Tells the port's test hook, if there is one, that `point` was reached. */

@@ -5,6 +5,8 @@
  * Below, "..." means that more text may follow.
  *
  *   What happened to the command        state  error
+ *   its attempt has left no result      due    INBOX_CRASHED
+ *   nor has the attempt before it       due    INBOX_CRASHED_AGAIN
  *   a column had an impossible value    dead   INBOX_DAMAGED...
  *   its Message Expiry passed           dead   INBOX_EXPIRED...
  *   it arrived without a usable id      dead   INBOX_NO_ID...
@@ -16,6 +18,13 @@
 #define POSTBAG_SRC_INBOX_INBOX_ERRORS_H
 
 #include <string.h>
+
+#define INBOX_CRASHED "the process ended while the handler ran"
+#define INBOX_CRASHED_AGAIN INBOX_CRASHED ", twice in a row"
+/* SQL for the number of recorded crashes in a row: 0, 1 or 2. */
+#define INBOX_CRASHES \
+    "CASE error WHEN '" INBOX_CRASHED "' THEN 1 WHEN '" INBOX_CRASHED_AGAIN \
+    "' THEN 2 ELSE 0 END"
 
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"

@@ -70,7 +70,7 @@ static int take_versions(
 }
 
 /* A command cannot be requeued if it is damaged, or if its payload was too
- * large to store. */
+ * large to store.  Its crashes in a row are counted afresh. */
 int postbag__inbox_requeue(
     struct db *db, const struct postbag_inbox_choice *which, int64_t *count_out)
 {
@@ -80,6 +80,7 @@ int postbag__inbox_requeue(
         return err;
     err = SQL_RUN(db,
         "UPDATE main.inbox SET attempts = iif(state = 'dead', 0, attempts),"
+        " error = iif(" INBOX_CRASHES ", NULL, error),"
         " state = 'due', due_boot = NULL, due_ms = NULL,"
         " processed_ms = NULL" CHOSEN(IS_RETRY) IS_WHOLE,
         CHOICE_ARGS(which));

@@ -38,7 +38,7 @@
     "arrival, attempts, source, id, topic, payload, content_type," \
     " key, response_topic, correlation_data, headers, received_ms," TRACE \
     ", key_version, previous_version, expires_ms, boot, " \
-    "mono_ms," SENT "," POSTBAG__INBOX_DAMAGE "," EXPIRY
+    "mono_ms," SENT "," POSTBAG__INBOX_DAMAGE "," EXPIRY "," INBOX_CRASHES
 
 /* ---- reading ----------------------------------------------------------- */
 
@@ -88,6 +88,7 @@ static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
     if (row->damage.text[0] != '\0')
         return;
     row->attempts = postbag__col_i64(s, 1);
+    row->crashes = postbag__col_i64(s, 23);
     c->struct_size = sizeof(*c);
     c->source = postbag__col_text(s, 2);
     c->id = postbag__col_bytes(s, 3, &c->id_len);

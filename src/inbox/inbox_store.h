@@ -143,6 +143,9 @@ struct inbox_row {
     int64_t arrival;
     int64_t attempts; /* the number of attempts before the current one */
     int is_counted;   /* the current attempt is already counted on disk */
+    /* The recorded crashes in a row, up to 2.  If is_counted is set, the current
+     * attempt is one of them until its result is stored. */
+    int64_t crashes;
     /* The current attempt has had an effect outside the database. */
     int has_acted;
     /* How long the command had left to live when it was received; 0 for no

@@ -83,7 +83,7 @@ if(NOT POSTBAG_SANITIZE)
 endif()
 
 # These build releases, which takes too long for CI.
-foreach(name retention rollback upgrade)
+foreach(name crashes retention rollback upgrade)
   compat_test(${name})
   postbag_label(prove compat_${name})
 endforeach()

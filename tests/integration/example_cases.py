@@ -448,7 +448,7 @@ class ClientCommands(Commands):
 
     def after_kill(self):
         self.own.run("UPDATE inbox SET attempts = 0, due_boot = NULL,"
-                     " due_ms = NULL WHERE state = 'due'")
+                     " due_ms = NULL, error = NULL WHERE state = 'due'")
 
     def test_rejections_have_a_reason(self):
         self.prepare_valves()

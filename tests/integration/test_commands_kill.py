@@ -65,6 +65,7 @@ class Commands(rig.Case):
             rig.GATEWAY, self.db_path, f"uri={self.proxy.uri()}",
             "client_id=gateway", "run_dir=none", "reconnect_base_ms=10",
             "reconnect_cap_ms=100", f"{self.TAKES}=gw/cmd",
+            "max_attempts=12",  # so that two kills in a row end no command
             f"seed={self.random.randrange(1 << 32)}",
             f"fail_commits={FAILED_OF_1000}", *self.LOGIN, *words]))
 

@@ -39,6 +39,8 @@ UPDATE = (
         if (strcmp(cmd->name, "revoke") == 0)
             return db_run(w, "DELETE FROM badge WHERE id = 2", NULL, NULL)
                 ? POSTBAG_RETRY : postbag_reply_text(w, cmd, "revoked");
+        if (strcmp(cmd->name, "crash") == 0)
+            _exit(99);
         if (strcmp(cmd->name, "hang") == 0 && cmd->attempt > 1)
             return postbag_reply_text(w, cmd, "recovered");
         while (strcmp(cmd->name, "hang") == 0 && write(2, "hangs\\n", 6))
@@ -59,6 +61,7 @@ UPDATE = (
         while (access("busy", F_OK) == 0 && write(2, "transfer\\n", 9))
             usleep(50000);
         """))
+CRASHED = "the process ended while the handler ran"
 ALTERNATE = (("main.c", "block_signals(&signals);", """
     if (postbag_app_open(&app, "gw.db", argv[1], "gw1", NULL))
         return 1;
@@ -96,14 +99,14 @@ class MockSystemd:
 
 class Case(rig.Case):
     @classmethod
-    def build(cls, source, edits=()):
+    def build(cls, source, edits=(), link=tuple(LINK)):
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         shutil.copytree(source, folder, dirs_exist_ok=True)
         for name, mark, code in edits:
             before, after = (folder / name).read_text("utf-8").split(mark)
             (folder / name).write_text(before + code + mark + after, "utf-8")
         subprocess.run(["cc", f"-I{pages.ROOT}/include", *folder.glob("*.c"),
-                        "-o", folder / "firmware", *LINK], check=True)
+                        "-o", folder / "firmware", *link], check=True)
         return folder / "firmware"
 
     @classmethod
@@ -177,6 +180,27 @@ class WithUpdate(Case):
 
     def ask(self, name, **arguments):
         return self.wait_answer(self.send(name, **arguments))
+
+    def wait_crash(self, firmware):
+        self.assertEqual(firmware.popen.wait(rig.WAIT_S), 99)
+        return firmware.err()
+
+    def send_crash(self, *options):
+        """Returns the response topic, after the first recorded crash."""
+        self.connect("retry_base_ms = 10", *options)
+        firmware = self.start(self.update)
+        firmware.wait_err("subscribed")
+        topic = self.send("crash")
+        self.wait_crash(firmware)
+        return topic
+
+    def check_crashes_end(self, topic):
+        with self.running(self.update) as firmware:
+            self.assertEqual(self.wait_answer(topic), "failed")
+            self.assertEqual(self.ask("valve", open=False), "accepted")
+        self.assertRegex(firmware.err(), f"dead: {CRASHED}.*gw/gw1/cmd/crash")
+        self.assertEqual(self.replies.messages()[0].property("reason"),
+                         CRASHED)
 
 
 class Fallback(WithUpdate):
@@ -323,6 +347,18 @@ class Product(WithUpdate):
         self.start(self.update)
         self.assertEqual(self.wait_answer(topic), "recovered")
         self.systemd.wait_feeds(1)
+
+    def test_two_crashes_end_a_command_and_its_sender_learns_why(self):
+        topic = self.send_crash()
+        self.assertRegex(self.wait_crash(self.start(self.update)),
+                         f"{CRASHED}.*gw/gw1/cmd/crash")
+        self.check_crashes_end(topic)
+
+    def test_max_attempts_in_the_file_allows_more_crashes(self):
+        topic = self.send_crash("max_attempts = 3")
+        for _ in range(2):
+            self.wait_crash(self.start(self.update))
+        self.check_crashes_end(topic)
 
     def test_hung_sensor_stops_the_feeding(self):
         stuck = Path(self.folder, "stuck")

@@ -258,6 +258,7 @@ class Handler(Site):
 
     def words(self):
         return [*super().words(), f"commands={self.topic}",
+                "max_attempts=12",  # so that two kills in a row end no command
                 "reply_topics=gw/reply"]
 
     def work(self):

@@ -38,6 +38,7 @@ class Kill(rig.Case):
         return self.keep(rig.Process(self.folder, "gateway", [
             rig.GATEWAY, self.db_path, f"uri={broker.uri()}",
             "client_id=gateway", "run_dir=none", "reconnect_base_ms=10",
+            "max_attempts=12",  # so that two kills in a row end no command
             "reconnect_cap_ms=100", "commands=gw/cmd", *life, *self.WORDS,
             "reply_topics=gw/reply", f"work={work}", f"gap_us={gap_us}"]))
 

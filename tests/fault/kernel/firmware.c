@@ -174,6 +174,7 @@ int main(int argc, char **argv)
     struct postbag_config config = {.struct_size = sizeof(config),
         .db_path = path,
         .port = postbag_linux_port(),
+        .max_attempts = 12, /* so that two cuts in a row end no command */
         .log = log_line};
     struct postbag_writer_config app = {
         .struct_size = sizeof(app), .port = config.port, .reply_topics = "#"};

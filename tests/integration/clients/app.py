@@ -98,9 +98,10 @@ def handle(command):
 
 if "pragma" in options:
     db.execute("PRAGMA " + options["pragma"])
+limit = ({"max_attempts": options["maxAttempts"]}
+         if "maxAttempts" in options else {})
 inbox = postbag.Inbox(db).on(
-    options.get("consumer", "valve"), handle,
-    max_attempts=options.get("maxAttempts", 12),
+    options.get("consumer", "valve"), handle, **limit,
     retry_base_ms=options.get("retryMs", 10),
     retry_cap_ms=options.get("retryMs", 10))
 for name in options.get("others", ()):

@@ -15,6 +15,7 @@ from node_tools import HERE, ROOT
 BOOT = uuid.UUID(
     Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
 OTHER_BOOT = bytes(16)
+CRASHED = "the process ended while the handler ran"
 HOUR_MS = 3600000
 WALL_MS = 1800000000000
 
@@ -234,6 +235,40 @@ class Handlers:
         state, attempts, error = self.inbox("state, attempts, error")[1]
         self.assertEqual((state, attempts), ("dead", 2))
         self.assertIn("the process ended", error)
+
+    def attempt(self, payload, code=0, **options):
+        """Makes the command due, as after a reboot, and returns the log."""
+        self.db.run("UPDATE inbox SET payload = ?, due_boot = ?"
+                    " WHERE state = 'due' AND attempts", payload, OTHER_BOOT)
+        return self.once(code, **options).err()
+
+    def check_crashes_end(self, attempts, **options):
+        self.assertRegex(self.attempt("crash", **options),
+                         f"is dead: {CRASHED}.*cmd/valve")
+        self.assertEqual(self.inbox("state, attempts"), [("dead", attempts)])
+        self.assertEqual(self.db.rows(
+            "SELECT DISTINCT status, reply ->> 'headers' ->> 'reason'"
+            " FROM inbox_reply"), [("failed", CRASHED)])
+
+    def test_two_crashes_in_a_row_end_a_command(self):
+        self.store("crash", topic="cmd/valve\nx")
+        self.once(code=-9)
+        self.assertRegex(self.attempt("crash", -9), f"{CRASHED}.*cmd/valve x")
+        self.check_crashes_end(2)
+
+    def test_crashes_are_counted_afresh_after_an_ordinary_failure(self):
+        self.store("crash", attempts=3, error="it is jammed")
+        self.once(code=-9)
+        self.attempt("throw")
+        self.attempt("crash", -9)
+        self.attempt("crash", -9)
+        self.check_crashes_end(7)
+
+    def test_crashes_use_a_given_max_attempts_that_equals_the_default(self):
+        self.store("crash", attempts=9)
+        for _ in range(3):
+            self.attempt("crash", -9, maxAttempts=12)
+        self.check_crashes_end(12, maxAttempts=12)
 
     def test_crashed_handler_is_not_run_again_if_max_attempts_is_1(self):
         self.store("ok")

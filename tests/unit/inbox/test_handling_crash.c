@@ -8,6 +8,7 @@
  * once the handler has run without crashing.
  */
 #include "file_limit.h"
+#include "inbox/inbox_repair.h"
 #include "inbox_child.h"
 
 #define CASE(name) CASE_OF(set_up_lives, tear_down, struct inbox_world *w, name)
@@ -105,6 +106,84 @@ CASE(test_crashing_command_becomes_dead_even_if_others_run_before_it)
             " AND state = 'dead' AND error LIKE 'the process ended%'"),
         1);
     assert_int_equal(effects(w), 2);
+}
+
+/* ---- crashes in a row, without the option max_attempts ------------------ */
+
+static void deliver_with_defaults(struct inbox_world *w)
+{
+    w->max_attempts = 0;
+    world_deliver(w, "x", "k");
+}
+
+/* Makes one attempt for each letter: `c` crashes, and `f` fails without a crash. */
+static void attempt(struct inbox_world *w, const char *letters)
+{
+    script.refuse = "x";
+    for (; *letters != '\0'; letters++) {
+        deadly = *letters == 'c' ? 'x' : '-';
+        assert_int_equal(handle_in_child(w, SIGSEGV), *letters != 'c');
+        assert_int_equal(in_state(w, "due"), 1);
+        world_pass_ms(w, 4 * WORLD_RETRY_BASE_MS);
+    }
+    deadly = 'x';
+}
+
+static void requeue(struct inbox_world *w)
+{
+    const struct postbag_inbox_choice which = {.arrival = 1};
+    int64_t count;
+
+    assert_ok(postbag__inbox_requeue(&w->t.db, &which, &count));
+    assert_int_equal(count, 1);
+}
+
+CASE(test_two_crashes_in_a_row_end_a_command)
+{
+    deliver_with_defaults(w);
+    world_deliver(w, "1", "k");
+    assert_int_equal(count_deaths(w), 2);
+    assert_int_equal(in_state(w, "dead"), 1);
+    assert_int_equal(effects(w), 1);
+}
+
+CASE(test_ordinary_failure_is_no_crash_and_starts_afresh)
+{
+    deliver_with_defaults(w);
+    attempt(w, "ffcfcf");
+    assert_int_equal(count_deaths(w), 2);
+}
+
+CASE(test_requeue_of_a_waiting_or_dead_command_starts_afresh)
+{
+    deliver_with_defaults(w);
+    attempt(w, "c");
+    requeue(w);
+    attempt(w, "cc");
+    requeue(w);
+    assert_int_equal(count_deaths(w), 2);
+    requeue(w);
+    assert_int_equal(count_deaths(w), 2);
+}
+
+CASE(test_max_attempts_of_a_consumer_holds_even_if_it_equals_the_default)
+{
+    deliver_with_defaults(w);
+    w->consumers.list[0].max_attempts = 12;
+    assert_int_equal(count_deaths(w), 12);
+}
+
+static enum postbag_outcome die_slowly(
+    void *ctx, const struct postbag_command *cmd)
+{
+    return die_or(ctx, cmd, NULL);
+}
+
+CASE(test_slow_part_may_be_interrupted_in_all_of_its_attempts)
+{
+    deliver_with_defaults(w);
+    w->consumers.list[0].slow = die_slowly;
+    assert_int_equal(count_deaths(w), 12);
 }
 
 /* ---- when an attempt is counted before the handler runs ----------------- */
