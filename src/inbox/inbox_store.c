@@ -95,6 +95,8 @@ static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
     c->topic = postbag__col_text(s, 4);
     c->name = name_in(c->topic);
     c->payload = postbag__col_bytes(s, 5, &c->payload_len);
+    if (c->payload_len == 0) /* SQLite returns NULL for an empty blob */
+        c->payload = "";
     c->content_type = postbag__col_text(s, 6);
     c->key = postbag__col_text(s, 7);
     c->response_topic = postbag__col_text(s, 8);

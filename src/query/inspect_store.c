@@ -75,7 +75,10 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
 
         read_inbox(&s, &c.row);
         c.is_text = postbag__col_is_text(&s, col) != 0;
+        int is_stored = !postbag__col_is_null(&s, col);
         c.payload = postbag__col_bytes(&s, col++, &c.row.payload_len);
+        if (is_stored && c.row.payload_len == 0)
+            c.payload = "";
         c.content_type = postbag__col_text(&s, col++);
         c.headers = postbag__col_text(&s, col++);
         c.key_version = postbag__col_i64(&s, col++);

@@ -36,6 +36,8 @@ UPDATE = (
         """),
     ("commands.c", "#include <string.h>", "#include <unistd.h>\n"),
     ("commands.c", "/* Add your commands here. */", """
+        if (strcmp(cmd->name, "light") == 0)
+            return postbag_reply_text(w, cmd, cmd->payload ? "ok" : "NULL");
         if (strcmp(cmd->name, "revoke") == 0)
             return db_run(w, "DELETE FROM badge WHERE id = 2", NULL, NULL)
                 ? POSTBAG_RETRY : postbag_reply_text(w, cmd, "revoked");
@@ -302,6 +304,14 @@ class Product(WithUpdate):
         self.assertEqual(self.answers(slow), [])
         firmware.kill()
         self.start(SLOW).wait_err("measuring")
+
+    def test_empty_payload_is_not_null(self):
+        self.connect()
+        with self.running(self.update):
+            self.publish(self.server, "gw/gw1/cmd/light", "",
+                         "-D", "publish", "user-property", "id", "1",
+                         "-D", "publish", "response-topic", "gw/gw1/res/1")
+            self.assertEqual(self.wait_answer("gw/gw1/res/1"), "ok")
 
     def test_command_is_answered_during_a_transfer(self):
         busy = Path(self.folder, "busy")
