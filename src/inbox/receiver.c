@@ -38,6 +38,22 @@
 #include "inbox/retained.h"
 #include "inbox/versions/versions.h"
 
+#define CONFLICT "its id came before with other content"
+
+/* Why a command can be dead on arrival, and what helps.  The first match applies. */
+static const struct {
+    const char *prefix, *remedy;
+} causes[] = {
+    {INBOX_NO_ID, "send an id where option identity looks, or set no_identity "
+                  "= unprotected"},
+    {"payload is larger", "send less, or raise that option"},
+    {"version gap", "see option version_gap"},
+    {"version repeat", "see option version_repeat"},
+    {"version back", "see option version_back"},
+    {CONFLICT, NULL}, /* the remedy depends on where the id was found */
+    {"", "fix the sender"},
+};
+
 /* Collects what happened while one frame was stored.  After the commit, these
  * results are added to the receiver's counters and logged. */
 struct tally {
@@ -48,6 +64,9 @@ struct tally {
     uint32_t json_repeats;
     uint32_t conflicts;
     uint32_t dead;
+    /* These describe the last dead command or conflict.  id_place names the part of
+     * the message from which a conflict's id was taken. */
+    const char *dead_consumer, *dead_cause, *id_place;
     /* The number of accepted commands that get no reply, because the template for
      * their reply topic could not be filled in. */
     uint32_t unanswerable;
@@ -77,6 +96,7 @@ struct receiver {
     struct echo_counter echoes;
     int has_warned_of_health;
     int has_warned_of_repeat;
+    struct log_limit cause_limits[sizeof(causes) / sizeof(causes[0])];
 
     int has_refused;
     uint32_t refused_generation;
@@ -86,17 +106,12 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* A conflict is a command with a known id but different content.  This field
-     * names the part of the message from which the latest conflict's id was
-     * taken.  It is used in the log line about conflicts. */
-    _Atomic(const char *) conflict_place;
     atomic_uint dead;
+    atomic_uint unlogged; /* dead commands and conflicts that got no log line */
     atomic_uint nacks;
     atomic_uint unmatched;
 
     /* Owned by the engine's thread. */
-    uint32_t logged_conflicts;
-    uint32_t logged_dead;
     struct log_limit log_limit;
 };
 
@@ -242,6 +257,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
             return postbag__versions_note_stored(&r->db, who, a);
         }
         t->dead++;
+        t->dead_consumer = who->name;
+        t->dead_cause = a->dead;
         if (identity->found && a->payload == NULL)
             return answer_oversized(r, a);
         break;
@@ -252,7 +269,9 @@ static int store_row(struct receiver *r, const struct consumer *who,
         return answer_again(r, a);
     case INBOX_CONFLICT:
         t->conflicts++;
-        r->conflict_place = identity->place;
+        t->dead_consumer = who->name;
+        t->dead_cause = CONFLICT;
+        t->id_place = identity->place;
         break;
     case INBOX_DUPLICATE_CONFLICT:
         t->duplicates++;
@@ -403,6 +422,31 @@ static void warn_of_health(struct receiver *r, const char *topic)
         "our own health message comes back as a command and is ignored: a"
         " consumer's filter matches health_topic %s",
         r->config.health_topic);
+}
+
+/* Each cause has its own rate limit, so that a frequent one hides no other. */
+static void log_dead(
+    struct receiver *r, const struct postbag_frame *f, const struct tally *t)
+{
+    const struct postbag_port *port = r->config.port;
+    char origin[IDENTITY_ORIGIN_SIZE];
+    char topic[128];
+    size_t i = 0;
+
+    while (strstr(t->dead_cause, causes[i].prefix) != t->dead_cause)
+        i++;
+    int may_log = postbag__log_allow(
+        &r->cause_limits[i], port->mono_us(port->ctx), LOG_INTERVAL_US);
+    atomic_fetch_add(&r->unlogged, t->dead + t->conflicts - (uint32_t)may_log);
+    if (!may_log)
+        return;
+    if (causes[i].remedy == NULL)
+        postbag__identity_origin(origin, t->id_place);
+    postbag__printable(topic, sizeof(topic), f->topic);
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "a command of consumer %s is dead on arrival: %s; %s; it came on %s",
+        t->dead_consumer, t->dead_cause,
+        causes[i].remedy != NULL ? causes[i].remedy : origin, topic);
 }
 
 static void log_warnings(
@@ -560,6 +604,8 @@ int postbag__receiver_store(
     postbag__loops_note_received(
         &r->echoes, &r->db, &r->config, r->decoder.frame);
     log_warnings(r, f, &tally);
+    if (tally.dead_cause != NULL)
+        log_dead(r, f, &tally);
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;
@@ -585,29 +631,13 @@ int postbag__receiver_accept(
 
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
 {
-    uint32_t conflicts = atomic_load(&r->conflicts) - r->logged_conflicts;
-    uint32_t dead = atomic_load(&r->dead) - r->logged_dead;
-
-    if (conflicts == 0 && dead == 0)
+    if (atomic_load(&r->unlogged) == 0)
         return INT64_MAX;
     if (!postbag__log_allow(&r->log_limit, now_us, LOG_INTERVAL_US))
         return r->log_limit.next_us;
-    if (conflicts > 0) {
-        char origin[IDENTITY_ORIGIN_SIZE];
-
-        postbag__identity_origin(origin, r->conflict_place);
-        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "commands stored as dead, since they arrived under the same id"
-            " with other content: %lu (last %s)",
-            (unsigned long)conflicts, origin);
-    }
-    if (dead > 0)
-        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "commands stored as dead, since they cannot be handled (no id where"
-            " option identity looks, too large, or version refused): %lu",
-            (unsigned long)dead);
-    r->logged_conflicts += conflicts;
-    r->logged_dead += dead;
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "further commands stored as dead (see postbag inbox ls): %u",
+        atomic_exchange(&r->unlogged, 0));
     return INT64_MAX;
 }
 

@@ -70,7 +70,7 @@ POSTBAG_CHECK int postbag__receiver_store(
 int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
     const struct postbag_frame *f, int err);
 
-/* Logs how many commands were stored as dead since the last report.  The first
+/* Logs how many commands were stored as dead without a log line.  The first
  * report is immediate, and later ones are at least a minute apart.  Returns when to
  * call again, or INT64_MAX.  Call on the engine's thread. */
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us);

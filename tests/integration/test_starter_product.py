@@ -283,6 +283,38 @@ class Product(WithUpdate):
         with self.running(self.update):
             self.assertEqual(self.ask("revoke"), "revoked")
 
+    def test_log_has_the_topic_cause_and_remedy_of_a_dead_arrival(self):
+        def publish(name, payload, **properties):
+            self.publish(self.server, f"gw/gw1/cmd/{name}", payload, *(
+                word for pair in properties.items()
+                for word in ("-D", "publish", "user-property", *pair)))
+
+        self.connect(*(f"version_{name} = refuse"
+                       for name in ("gap", "repeat", "back")))
+        with self.running(self.update) as firmware:
+            publish("light", "ON")
+            publish("large", 70000 * "x")
+            for name, version in (("light", "5"), ("gap", "7"),
+                                  ("repeat", "5"), ("back", "4")):
+                publish(name, "x", id=name, partitionkey="k",
+                        keyversion=version)
+            publish("other", "y", id="light")
+            self.ask("light")
+        for line in ("no id; .*no_identity = unprotected.*cmd/light",
+                     "payload is larger than max_payload; .*cmd/large",
+                     "version gap; .*version_gap.*cmd/gap",
+                     "version repeat; .*version_repeat.*cmd/repeat",
+                     "version back; .*version_back.*cmd/back",
+                     "its id came .*option identity.*cmd/other"):
+            self.assertRegex(firmware.err(), f"dead on arrival: {line}")
+
+        self.ini.write_text(self.ini.read_text("utf-8").replace(
+            "version_gap", "no_identity = unprotected\nversion_gap"), "utf-8")
+        with self.running(self.update):
+            self.publish(self.server, "gw/gw1/cmd/light", "ON",
+                         "-D", "publish", "response-topic", "gw/gw1/res/bare")
+            self.assertEqual(self.wait_answer("gw/gw1/res/bare"), "ok")
+
     def test_slow_command_gets_one_true_answer(self):
         self.connect()
         with self.running(SLOW):

@@ -83,8 +83,9 @@ static void inbox_plain(const struct survey *s)
     if (s->failed_arrival != 0)
         line("", "command %jd (consumer %s) was not handled: %s%s",
             s->failed_arrival, s->failed_consumer, s->failed_error,
-            inbox_error_is_no_id(s->failed_error) ? " (see option identity)"
-                                                  : "");
+            inbox_error_is_no_id(s->failed_error)
+                ? " (see option identity or no_identity)"
+                : "");
     if (d->kept_replies != 0)
         line("", "%jd replies wait to enter the outbox, the oldest for %s",
             d->kept_replies, AS_SPAN(d->kept_reply_age_ms));

@@ -63,7 +63,7 @@ class Diagnosis(RelayCase):
                               "exec = /bin/false\n")
         self.wait_for_status(inbound="up")
         for number, payload, why in ((1, '{"id":"a"}', "exit"),
-                                     (2, "open", "no id.*option identity")):
+                                     (2, "open", "no id.*no_identity")):
             subprocess.run(
                 ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(port),
                  "-q", "1", "-t", "cmd/v", "-m", payload], check=True)
