@@ -243,8 +243,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *     if (err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG ||
  *         err == POSTBAG_EREFUSED) { // do not let cmd block later commands
  *         struct postbag_fault why = *postbag_writer_fault(w);
- *         struct postbag_put_off how = {
- *             .struct_size = sizeof(how), .why = why.text};
+ *         struct postbag_put_off how = {.struct_size = sizeof(how),
+ *             .why = why.text, .reason = "cannot apply the command"};
  *
  *         return postbag_inbox_put_off(w, cmd.arrival, &how, NULL);
  *     }
@@ -305,7 +305,8 @@ struct postbag_put_off {
  * Count a failed attempt, and postpone the command by a random backoff.  After
  * the last attempt, the command becomes dead instead.  This call uses its own
  * transaction, so roll yours back first.  If how->reason is NULL, no reply is
- * sent, even with option reply_dead.
+ * sent, even with option reply_dead.  So give a reason, or the sender may hold back
+ * its later commands.
  *
  * You can also count an attempt in advance.  Call this function before you start on
  * a command, and finish with postbag_inbox_done() as usual.  That helps in two cases:

@@ -197,8 +197,9 @@ const struct command command_table[] = {
         "Both commit together. Exits with 3 if the command is not due.",
         cli_inbox_done},
     {"inbox fail", "DB ARRIVAL", 2, 2, " message reject reason" OPEN, "347",
-        "postbag inbox fail gw.db 3 -m 'valve is stuck'",
+        "postbag inbox fail gw.db 3 --reason 'valve is stuck'",
         "Retry a command later, or reject it.\n"
+        "Without --reason, the sender of a dead command gets no answer.\n"
         "The defaults of retry_base_ms, retry_cap_ms and max_attempts apply.",
         cli_inbox_fail},
     {"inbox requeue", "DB", 1, 1, " id arrival all consumer" OPEN, "347",

@@ -66,6 +66,19 @@ class Errors(Case):
         self.assertIn("consumer valve: jammed", log)
 
 
+class Configurations(rig.Case):
+    def test_each_that_allows_replies_also_answers_failures(self):
+        texts = {path: path.read_text("utf-8")
+                 for folder in ("boards", "docs", "port/dist")
+                 for path in Path(pages.ROOT, folder).rglob("*")
+                 if path.suffix in (".ini", ".c", ".md", ".py", ".sh")
+                 and path.parent.name != "tests"}
+        replying = [path for path in texts if "reply_topics =" in texts[path]]
+        self.assertTrue(replying)
+        self.assertEqual([path for path in replying
+                          if "reply_dead = 1" not in texts[path]], [])
+
+
 class Handlers(Case):
     """The back end gets an answer to good and to bad commands."""
 

@@ -88,7 +88,7 @@ static enum postbag_outcome apply(struct postbag_writer *w,
     int err = change_state(db, sql, cmd, &rows);
 
     if (err == POSTBAG_OK && rows == 0)
-        return POSTBAG_REJECT; /* an invalid command is stored as dead */
+        return postbag_reject(cmd, "invalid arguments");
     if (err == POSTBAG_OK)
         err = note_effect(db, cmd);
     if (err == POSTBAG_OK)

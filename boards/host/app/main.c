@@ -66,6 +66,7 @@ static int open_engine(struct postbag **out, char **argv)
         .run_dir = argv[3],
         .source = SOURCE,
         .reply_topics = REPLY_TOPICS,
+        .reply_dead = 1,
         .receipt_topic = argv[4], /* NULL: no receipts */
         .receipt_s = 1,
         /* Reconnecting costs nothing on a wired link, so retry soon and reset the

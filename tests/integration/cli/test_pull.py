@@ -3,6 +3,7 @@
 relay receives and stores the commands."""
 import base64
 import json
+import shlex
 import sqlite3
 import subprocess
 import sys
@@ -178,17 +179,39 @@ class Pull(ConsumerCase):
                 "--single-process")
         self.wait_for_inbox("state", ("done",))
 
-    def test_documented_script_finishes_a_command_whose_reply_is_too_big(self):
+    def run_documented_script(self, program):
         script = pages.only_block("docs/commands.md",
                                   "### Pulling from a script", "sh")
-        self.send("a", "c1")
         subprocess.run(
             ["sh", "-c", script.replace("gateway.db pump", "gateway.db a")
              .replace("gateway.db", '"$1"').replace("gw/gw1/", "")
              .replace("postbag ", '"$0" ')
-             .replace("set-pump <", "head -c 70000 /dev/zero <"),
+             .replace("set-pump <", f"{program} <"),
              POSTBAG, self.db],
             cwd=self.folder, check=True, timeout=DEADLINE_S)
+
+    def send_for_its_last_attempt(self):
+        self.send("a", "c1")
+        self.next()
+        self.sql("UPDATE inbox SET attempts = 11")
+
+    def test_documented_script_answers_a_failure(self):
+        self.send_for_its_last_attempt()
+        self.run_documented_script("false")
+        self.assertEqual(self.wait_for_replies(1)[0].property("status"),
+                         "failed")
+
+    def test_example_in_the_help_answers_a_failure(self):
+        self.send_for_its_last_attempt()
+        flags = self.ok("inbox", "fail", "--help").split("gw.db 3")[1]
+        self.ok("inbox", "fail", self.db, "1",
+                *shlex.split(flags.splitlines()[0]))
+        self.assertEqual(self.wait_for_replies(1)[0].property("status"),
+                         "failed")
+
+    def test_documented_script_finishes_a_command_whose_reply_is_too_big(self):
+        self.send("a", "c1")
+        self.run_documented_script("head -c 70000 /dev/zero")
         self.assertIn(b"too large", self.wait_for_replies(1)[0].payload)
         self.wait_for_inbox("state, attempts", ("done", 1))
 

@@ -69,6 +69,12 @@ static void try_pull(struct postbag_app *app)
     CHECK(!pull(w, "INSERT INTO door VALUES (0); no SQL"));
     CHECK(count(app->db, "inbox WHERE error LIKE '%syntax error'") == 1);
     CHECK(count(app->db, "inbox WHERE state = 'done'") == 2);
+    run(app->db,
+        "UPDATE inbox SET attempts = 11, due_ms = NULL, due_boot = NULL"
+        " WHERE state = 'due'");
+    CHECK(!pull(w, "no SQL"));
+    CHECK(count(app->db, "inbox_reply WHERE status = 'failed'") == 1);
+    run(app->db, "DELETE FROM inbox_reply");
     check_rows(app->db, 5, 4);
 }
 
