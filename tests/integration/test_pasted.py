@@ -16,7 +16,9 @@ from example_cases import EXAMPLES, write_relay_ini
 GUIDE = "docs/guides/c.md"
 DRIVERS = Path(__file__).with_name("pasted")
 BIN = Path(rig.COMMAND).parent
-LIBRARIES = os.environ["POSTBAG_LIBRARIES"].split(":")
+# A static link needs the order paho, linux, core.
+LIBRARIES = sorted(os.environ["POSTBAG_LIBRARIES"].split(":"),
+                   key=os.path.basename, reverse=True)
 LINK = [*LIBRARIES, *(f"-Wl,-rpath,{Path(one).parent}" for one in LIBRARIES),
         "-lpaho-mqtt3as", "-lssl", "-lcrypto", "-lsqlite3", "-luuid", "-lz",
         "-pthread"]

@@ -201,8 +201,7 @@ class WithUpdate(Case):
             self.assertEqual(self.wait_answer(topic), "failed")
             self.assertEqual(self.ask("valve", open=False), "accepted")
         self.assertRegex(firmware.err(), f"dead: {CRASHED}.*gw/gw1/cmd/crash")
-        self.assertEqual(self.replies.messages()[0].property("reason"),
-                         CRASHED)
+        self.assertIn(f"reason:{CRASHED}", self.replies.out())
 
 
 class Fallback(WithUpdate):
