@@ -98,18 +98,11 @@ class Forbidden(rig.Case):
         self.assertLess(attempts, 5)
         self.assertIn("not authorized (0x87)", error)
 
-        before, start = cpu_s(relay), time.monotonic()
+        before, start = rig.cpu_s(relay.pid), time.monotonic()
         rig.wait_for(lambda: time.monotonic() - start >= CPU_SPAN_S, "a while")
-        spent = cpu_s(relay) - before
+        spent = rig.cpu_s(relay.pid) - before
         self.assertLess(spent, CPU_SHARE * (time.monotonic() - start))
         self.assert_sound(own)
-
-
-def cpu_s(process):
-    """What it used so far, in user and kernel mode."""
-    with open(f"/proc/{process.pid}/stat", encoding="utf-8") as file:
-        fields = file.read().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 if __name__ == "__main__":

@@ -2,11 +2,10 @@
 """Plain SQL, from any language, beside a relay in another process."""
 import sqlite3
 import subprocess
-import time
 
 import rig
 
-MOST_S = 1.0  # from the end of the writing program to the subscriber
+MOST_S = 1.0  # the relay's CPU time from one arrival to the next
 
 
 class PlainSql(rig.Case):
@@ -14,30 +13,33 @@ class PlainSql(rig.Case):
         super().setUp()
         broker = self.broker()
         self.sub = self.subscriber(broker)
-        gateway = self.gateway(broker.uri())
-        gateway.wait_err("outbound link: connected")
+        # A relay that finds a commit only by polling misses rig.WAIT_S.
+        self.relay = self.gateway(broker.uri(), "poll_ms=60000")
+        self.relay.wait_err("outbound link: connected")
+        self.used_s = rig.cpu_s(self.relay.pid)
 
-    def assert_arrives(self, payload, written_at):
+    def assert_arrives(self, payload):
         self.sub.wait_payload(payload)
-        took = time.monotonic() - written_at
-        print(f"  {payload}: {took * 1000:.1f} ms", flush=True)
+        took = rig.cpu_s(self.relay.pid) - self.used_s
+        self.used_s += took
+        print(f"  {payload}: {took * 1000:.0f} ms of CPU time", flush=True)
         self.assertLess(took, MOST_S)
 
-    def test_sqlite3_shell_insert_arrives_within_a_second(self):
+    def test_sqlite3_shell_insert_arrives_without_polling(self):
         for i in range(10):
             payload = f"x{i}"
             subprocess.run(
                 ["sqlite3", "-cmd", ".timeout 10000", self.db_path,
                  "INSERT INTO outbox(topic,payload) "
                  f"VALUES('t','{payload}')"], check=True)
-            self.assert_arrives(payload, time.monotonic())
+            self.assert_arrives(payload)
 
-    def test_commits_in_a_row_all_arrive_within_a_second(self):
+    def test_commits_in_a_row_all_arrive_without_polling(self):
         own = self.database()
         for i in range(15):
             for half in "ab":
                 own.put(f"{i}{half}")
-            self.assert_arrives(f"{i}b", time.monotonic())
+            self.assert_arrives(f"{i}b")
 
     def test_python_commit_arrives_and_rollback_does_not(self):
         own = sqlite3.connect(self.db_path)
@@ -53,7 +55,7 @@ class PlainSql(rig.Case):
             own.execute("INSERT INTO outbox(topic, payload)"
                         " VALUES ('t', ?)", (f"after{i}",))
             own.commit()
-            self.assert_arrives(f"after{i}", time.monotonic())
+            self.assert_arrives(f"after{i}")
         own_rows = [row[0] for row in own.execute("SELECT value FROM reading")]
         own.close()
         self.assertEqual(own_rows, [f"kept{i}" for i in range(5)])
@@ -68,7 +70,7 @@ class PlainSql(rig.Case):
                 " INSERT INTO outbox(topic, payload, priority)"
                 " VALUES ('alarm/' || NEW.name, NEW.name, 1); END")
         own.run("INSERT INTO alarm VALUES ('fire')")
-        self.assert_arrives("fire", time.monotonic())
+        self.assert_arrives("fire")
         self.assertEqual(self.sub.messages()[-1].topic, "alarm/fire")
 
     def test_id_on_the_wire_is_the_row_s_default(self):

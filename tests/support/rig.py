@@ -141,6 +141,17 @@ def nowhere():
     return f"tcp://127.0.0.1:{refusing_port()}"
 
 
+def cpu_s(pid):
+    """Returns the CPU time of a process and of the children that it has
+    reaped, or 0 if the process is gone."""
+    try:
+        with open(f"/proc/{pid}/stat", encoding="utf-8") as file:
+            ticks = file.read().rpartition(")")[2].split()[11:15]
+    except (FileNotFoundError, ProcessLookupError):
+        return 0
+    return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+
+
 def die_with_parent(number=signal.SIGKILL):
     ctypes.CDLL(None).prctl(1, number)
 

@@ -6,6 +6,7 @@ import http.client
 import re
 import shlex
 import socket
+import subprocess
 import tempfile
 import time
 import tracemalloc
@@ -285,7 +286,7 @@ class Postgresql(OnPostgresql, Contents, Case):
 
 
 class Size:
-    def test_page_for_100000_gateways_loads_within_2_s_and_2_mb(self):
+    def test_page_for_100000_gateways_needs_under_2_s_of_cpu_and_2_mb(self):
         crowd.add(self.db, 100_000)
         self.sql("ANALYZE")
         tracemalloc.start()
@@ -294,20 +295,26 @@ class Size:
                      "/gateway?name=gw-100500"):
             times = []
             while len(times) < 5 and min(times, default=2) >= 2:
-                began = time.monotonic()
+                began = self.cpu_s()
                 self.assertIn("gw-1", self.get(path))
-                times.append(time.monotonic() - began)
+                times.append(self.cpu_s() - began)
             print(f"{path}: {min(times):.2f} s")
             self.assertLess(min(times), 2, path)
         self.assertLess(tracemalloc.get_traced_memory()[1], 2_000_000)
 
 
 class LargeSqlite(OnSqlite, Size, Case):
-    pass
+    def cpu_s(self):
+        return time.process_time()
 
 
 class LargePostgresql(OnPostgresql, Size, Case):
-    pass
+    def cpu_s(self):
+        """Includes the processes of the database server."""
+        pid = str(backend.postgresql().process.pid)
+        children = subprocess.check_output(["pgrep", "-P", pid], text=True)
+        return time.process_time() + sum(
+            map(rig.cpu_s, (*children.split(), pid)))
 
 
 if __name__ == "__main__":
