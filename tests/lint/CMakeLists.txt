@@ -42,3 +42,8 @@ if(CMAKE_EXPORT_COMPILE_COMMANDS)
   set_tests_properties(clang_analyzer PROPERTIES PROCESSORS 6 TIMEOUT 3600)
   postbag_label(prove clang_analyzer)
 endif()
+# Other configurations lack some tests, which would count as omitted.
+if(PROJECT_BINARY_DIR MATCHES "/build/(debug|prove)$" AND POSTBAG_HAVE_ENGINE)
+  lint_test(lint_omissions ${python} ${here}/../prove/omissions.py
+    ${PROJECT_BINARY_DIR})
+endif()

@@ -37,11 +37,11 @@ class Tally(unittest.TestCase):
         return subprocess.run(command, cwd=self.folder, text=True,
                               stdout=subprocess.PIPE, **options)
 
-    def ctest(self, *command):
+    def ctest(self, *command, name="one"):
         words = " ".join(f"[=[{word}]=]" for word in command)
         (self.folder / "CTestTestfile.cmake").write_text(
-            f"add_test(one {words})\n"
-            "set_tests_properties(one PROPERTIES SKIP_RETURN_CODE 77)\n")
+            f"add_test({name} {words})\n"
+            f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n")
         self.call("ctest", "--output-junit", "stage.xml")
 
     def assert_tally(self, ci, code, last_line):
@@ -78,6 +78,17 @@ class Tally(unittest.TestCase):
         self.python(PYTHON.format(SKIPS[0].replace("WHY", "'no IPv6'"), 1))
         self.assertIn("verbosity=2",
                       self.assert_tally("true", 1, "0 passed, 1 failed"))
+
+    def test_ci_may_leave_a_case_only_to_a_gate_that_runs_its_test(self):
+        for why in ("runs with POSTBAG_FULL=1", "not in Debian 12: Node 20",
+                    "release 0.1.0 is not in the git history"):
+            source = PYTHON.format(SKIPS[0].replace("WHY", repr(why)), 2)
+            self.ctest(sys.executable, "-c", source, name="cli_runs")
+            self.assert_tally(
+                "true", 0, "0 passed, 0 failed, 1 skipped in whole or in part")
+            self.ctest(sys.executable, "-c", source, name="cli_new")
+            self.assertIn("the gate omits this test",
+                          self.assert_tally("true", 1, "0 passed, 1 failed"))
 
     @unittest.skipUnless(shutil.which("node"), "not installed: node")
     def test_node_skips(self):

@@ -7,6 +7,7 @@ import os
 import re
 import signal
 import subprocess
+import tempfile
 import threading
 from pathlib import Path
 
@@ -71,8 +72,21 @@ def parse_test(entry, graph):
 
 
 def list_tests(preset):
+    return show_only("--preset", preset)
+
+
+def list_tests_in(build):
+    # In the build folder itself, ctest would overwrite the log of a ctest that
+    # is running there.
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "CTestTestfile.cmake").write_text(
+            f"subdirs([=[{build}]=])\n", "utf-8")
+        return show_only("--test-dir", folder)
+
+
+def show_only(*options):
     listed = json.loads(subprocess.check_output(
-        ["ctest", "--preset", preset, "--show-only=json-v1"], cwd=ROOT))
+        ["ctest", *options, "--show-only=json-v1"], cwd=ROOT))
     return [parse_test(entry, listed["backtraceGraph"])
             for entry in listed["tests"]]
 

@@ -85,8 +85,10 @@ def keep(job, result):
                                  output="\n".join([result.output, *blind]))
     skipped = skips.find(result.output)
     if skipped and result.state == "passed":
-        is_allowed = all(skips.is_allowed(why, skips.ALLOWED_IN_GATE)
-                         for _, why in skipped)
+        allowed = skips.ALLOWED_IN_GATE
+        if "POSTBAG_FULL" not in environment(job.section, job.seed):
+            allowed += (skips.LONG,)
+        is_allowed = all(skips.is_allowed(why, allowed) for _, why in skipped)
         result = result._replace(state="partial" if is_allowed else "skipped")
     (RESULTS / f"{job.name}.json").write_text(json.dumps({
         "fingerprint": job.fingerprint, "state": result.state,

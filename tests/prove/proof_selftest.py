@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Tests gate.py and search.py, with the real ctest on a small mock project.
+"""Tests this folder's programs, with the real ctest on a small mock project.
 
 The mock project has a copy of this folder, but its own groups of tests
 (sections.py) and its own list of claims to prove (the file `rows`).
@@ -170,7 +170,8 @@ assert open("{self.root}/build/niceness").read() == "19\\n"
             self.assertIn("F2: nothing was", self.call("gate.py", code=1))
 
     def test_skipped_case_is_named_and_needs_an_allowed_reason(self):
-        for why, code in ("not installed: promtool", 1), ("no IPv6", 0):
+        for why, code in (("not installed: promtool", 1),
+                          ("runs with POSTBAG_FULL=1", 1), ("no IPv6", 0)):
             (self.root / "tests/one/test_a3.py").write_text(
                 "import unittest\nclass Case(unittest.TestCase):\n"
                 f"    def test_x(self): self.skipTest({why!r})\n"
@@ -184,6 +185,62 @@ assert open("{self.root}/build/niceness").read() == "19\\n"
         self.assertIn("no section 'c'", self.call("gate.py", "c", code=1))
         self.append("tests/prove/seeds", "a b1 7")
         self.assertIn("has no test b1", self.call("gate.py", code=1))
+
+
+class Omissions(Project):
+    """The mock gate runs the tests a* and b*, and only CI runs c1."""
+    CLASSES = ("class Mixin:\n    def test_x(self): pass\n"
+               "class Short(Mixin, Case): pass\n"
+               "class Long(Mixin, Case): pass\n")
+
+    def add(self, name, *words, label="none"):
+        self.append("tests/one/CMakeLists.txt", f"""
+add_test(NAME {name} COMMAND {sys.executable}
+  {self.root}/tests/one/test_new.py {" ".join(words)})
+set_tests_properties({name} PROPERTIES LABELS {label})""")
+
+    def check(self, code):
+        subprocess.run(["cmake", "--preset", "prove"], cwd=self.root,
+                       stdout=subprocess.DEVNULL, check=True)
+        build = self.root / "build/prove"
+        (build / "compile_commands.json").write_text("[]")
+        return self.call("omissions.py", build, code=code)
+
+    def test_script_that_reads_the_size_must_run_in_the_gate(self):
+        self.append("tests/one/test_new.py", "if rig.FULL: more()")
+        self.add("a4")
+        self.check(0)
+        self.add("c1")
+        self.assertIn("c1: test_new.py uses rig.FULL", self.check(1))
+
+    def test_unit_test_with_a_long_case_must_run_in_the_gate(self):
+        (self.root / "tests/unit").mkdir()
+        self.append("tests/unit/test_new.c", "LONG_CASE(test_x) {}")
+        self.assertIn("unit_test_new: test_new.c uses", self.check(1))
+
+    def test_label_prove_needs_a_section(self):
+        self.add("c1", label="prove")
+        self.assertIn("c1: no section", self.check(1))
+
+    def test_each_class_must_run_outside_the_search(self):
+        self.append("tests/one/test_new.py", self.CLASSES)
+        self.assertIn("runs all of Short", self.check(1))
+        self.add("c1", "Short")
+        self.add("a4", "Long", label="search")
+        self.assertEqual(self.check(1), "one/test_new.py: neither CI nor the"
+                         " gate runs all of Long\n")
+        self.add("a5", "Long.test_x", label="prove")
+        self.check(0)
+
+    def test_class_that_its_script_leaves_out_is_reported(self):
+        self.add("a4")
+        for text in ("main(defaultTest=['Short'])",
+                     "def load_tests(*_): return load('Short')",
+                     "load_tests = released.only_in_proof(Long)"):
+            with self.subTest(text):
+                (self.root / "tests/one/test_new.py").write_text(
+                    self.CLASSES + text)
+                self.assertRegex(self.check(1), r"\A.*all of Long\n\Z")
 
 
 class Search(Project):

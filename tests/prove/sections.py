@@ -25,6 +25,9 @@ LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 # test if both of these are true:
 # - Its name matches the pattern `share`, or it has the `label` of its Build.
 # - It does not have the label `search`.
+#
+# `share` must match each test that does less in CI. omissions.py and
+# tests/support/tally.py check that.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
@@ -50,21 +53,22 @@ ROUNDS = (
      Section("processes", "integration_|consumers_",
              "firmware, brokers and consumers through network, disk and clock"
              " faults",
-             share="integration_(basics|broker|claims"
-             "|commands_(handlers|kill|pull|slow|storage)|damage$|disk_full"
-             "|fleet|ids|limits|links|messages|promises|slow_link|takeover"
-             "|tls|writers)"),
+             share="consumers_receipts|integration_(backlog|basics|broker"
+             "|claims|commands_(handlers|kill|pull|slow|storage)|damage$"
+             "|disk_full|fleet|ids|limits|links|messages|promises|routes"
+             "|slow_link|takeover|tls|writers)"),
      Section("backend", "backend_",
              "the back end and its fleet, on paho-mqtt 1.6 and 2",
-             share="backend_fleet"),
+             share="backend_(fleet|properties|remote_relay)"),
      Section("checker", "checker_",
              "random runs against strict models; flow through small disks"),
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(lane|puback|quarantine)"
-             "|test_paho_.*(resets|attempts)|fuzz_"
-             "|cli_(forward(_kill)?$|in_ram|runs)")),
+             share="unit_test_(held_queue_requeue|lane|puback|quarantine)"
+             "|test_paho_.*(resets|attempts)|fuzz_|clients_relay"
+             "|cli_(forward|in_ram|kept_replies|relay_stop|runs|side_files"
+             "|small_)|compat_backend$")),
     (Section("brokers", "brokers_",
              "one scenario on mosquitto, RabbitMQ, ejabberd and Aedes",
              is_searched=False),),
@@ -138,6 +142,12 @@ def gate_share(section, tests):
             if "search" not in test.labels
             and (re.match(section.share, test.name)
                  or section.build.label in test.labels)]
+
+
+def is_in_gate(test):
+    """Whether the gate runs a test with its long cases."""
+    return any(gate_share(section, [test]) for section in SECTIONS.values()
+               if section.build == PLAIN and section.share != NONE)
 
 
 def describe():

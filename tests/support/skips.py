@@ -6,7 +6,6 @@ import re
 # Each pattern must match a whole reason.
 ALLOWED_IN_GATE = (
     # The case belongs to another run.
-    "runs with POSTBAG_FULL=1",
     "runs with the other SQLite driver",
     "a sanitizer does not allow LD_PRELOAD",
     "nothing is preloaded below a sanitizer",
@@ -24,9 +23,10 @@ ALLOWED_IN_GATE = (
     # One case of clients_card must act within a pause of the client.
     "the machine is too busy",
 )
-# CI may have a shallow clone, and nothing but Debian's packages.
-ALLOWED_IN_CI = (*ALLOWED_IN_GATE, ".+ is not in the git history",
-                 "not in Debian 12: .+")
+LONG = "runs with POSTBAG_FULL=1"
+# CI also allows these, but only in a test that the gate runs.  It may have a
+# shallow clone, and nothing but Debian's packages.
+LEFT_TO_GATE = (LONG, ".+ is not in the git history", "not in Debian 12: .+")
 NO_REASON = "no reason given"
 
 

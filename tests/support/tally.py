@@ -7,15 +7,20 @@ slowest tests, and each test that failed or was skipped.
 
 Reads ctest's JUnit files.  Fails if a file is missing or a test failed.  With
 CI=true in the environment, a skip is a failure too, unless skips.py lists its
-reason.  A test with a skipped case never counts as passed.
+reason.  A case that is left to the release gate must be in a test that the
+gate runs.  A test with a skipped case never counts as passed.
 """
 import collections
 import os
 import sys
+import types
 import xml.etree.ElementTree as ElementTree
 
 sys.dont_write_bytecode = True
 import skips  # noqa: E402
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../prove"))
+import sections  # noqa: E402
 
 
 def reason(output):
@@ -34,14 +39,24 @@ def skips_of(case):
     return [(f"{name}: {test}", why) for test, why in skips.find(output)]
 
 
-def is_refused(why):
-    return (os.environ.get("CI") == "true"
-            and not skips.is_allowed(why, skips.ALLOWED_IN_CI))
+def refusal(case, why):
+    """Returns why a skip fails the run, or None if it does not."""
+    if (os.environ.get("CI") != "true"
+            or skips.is_allowed(why, skips.ALLOWED_IN_GATE)):
+        return None
+    if not skips.is_allowed(why, skips.LEFT_TO_GATE):
+        return "CI allows only the reasons in tests/support/skips.py"
+    # No test of CI has a label that matters to the gate's plain build.
+    test = types.SimpleNamespace(name=case.get("name"), labels=())
+    if not sections.is_in_gate(test):
+        return "the gate omits this test; add it in tests/prove/sections.py"
+    return None
 
 
 def verdict(case):
     reasons = [why for _, why in skips_of(case)]
-    if case.get("status") == "fail" or any(map(is_refused, reasons)):
+    if (case.get("status") == "fail"
+            or any(refusal(case, why) for why in reasons)):
         return "failed"
     return "skipped" if reasons else "passed"
 
@@ -69,15 +84,14 @@ def tally(path):
         print(f"{stage}: no result: {error}")
         return ["failed"]
     failed = [case for case in cases if case.get("status") == "fail"]
-    skipped = [skip for case in cases for skip in skips_of(case)]
+    skipped = [(case, *skip) for case in cases for skip in skips_of(case)]
     print(f"{stage}: {len(cases)} tests, {len(failed)} failed, "
           f"{len(skipped)} skipped")
     print(f"  slowest: {slowest(cases)}")
-    for name, why in skipped:
+    for case, name, why in skipped:
         print(f"  skipped {name}: {why}")
-        if is_refused(why):
-            print("    FAILED: CI allows only the reasons in"
-                  " tests/support/skips.py")
+        if cause := refusal(case, why):
+            print(f"    FAILED: {cause}")
     for case in failed:
         print(f"  failed {case.get('name')}:")
         print("".join(f"    {line}\n" for line in told(case)), end="")

@@ -18,14 +18,14 @@ foreach(name pages backlog brokers guides tour troubleshooting)
     TIMEOUT 120 ENVIRONMENT "${environment}")
 endforeach()
 
-foreach(part Short Long)
+foreach(part Short Long NewRows)
   string(TOLOWER docs_follow_${part} name)
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_follow.py ${part})
   set_tests_properties(${name} PROPERTIES
     TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
 endforeach()
-postbag_label(prove docs_follow_long)
+postbag_label(prove docs_follow_long docs_follow_newrows)
 
 if(POSTBAG_INSTALL AND POSTBAG_WITH_TLS)
   add_test(NAME docs_production COMMAND ${Python3_EXECUTABLE} -B

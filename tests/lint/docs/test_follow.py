@@ -2,8 +2,7 @@
 """Runs the commands of the guides in docs/guides, each from start to end.
 
 The guides for Python and Node are run by the clients' tests instead, and the
-bridge guide by the forwarding tests.  If the command line selects the test
-class Long, the class NewRows runs too."""
+bridge guide by the forwarding tests."""
 import contextlib
 import itertools
 import json
@@ -406,5 +405,4 @@ if __name__ == "__main__":
     if "Long" in sys.argv:
         harness.need("git", "prometheus", "promtool",
                      "prometheus-node-exporter")
-        sys.argv.insert(sys.argv.index("Long"), "NewRows")
     unittest.main(verbosity=2)

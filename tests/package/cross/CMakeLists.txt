@@ -12,10 +12,12 @@ endforeach()
 # As in a firmware, Paho is linked and comes before libuuid.
 target_link_options(cross_ids PRIVATE LINKER:--undefined=postbag_paho_new)
 
-# CI has a 32-bit CPU.  The gate adds a big-endian one, with a share of the unit
-# tests on the shipped build.  The search has every target, with all of them.
+# CI has a 32-bit CPU.  The gate adds a big-endian one and arm64, with a share of
+# the unit tests on the shipped build.  The search has every target, with all of
+# them.
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
 postbag_add_job(cross_share prove s390x ${run} --share 16 --no-traps s390x)
+postbag_add_job(cross_share_arm64 prove cross ${run} --share 16 --no-traps arm64)
 file(STRINGS ${PROJECT_SOURCE_DIR}/boards/cpus cpus REGEX "^[a-z]")
 list(TRANSFORM cpus REPLACE " .*" "")
 foreach(target ${cpus} boards static amalgamation)
