@@ -36,7 +36,7 @@ add_subdirectory(card)
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
 list(REMOVE_ITEM tests days upgrade examples mainloop others pasted paths
-  real_brokers starter starter_product)
+  c_recipes real_brokers starter starter_product)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -108,13 +108,15 @@ if(TARGET postbag_example_gateway AND TARGET postbag_cli AND POSTBAG_WITH_TLS
     AND NOT POSTBAG_SANITIZE)
   postbag_add_process_test(integration_pasted
     ${CMAKE_CURRENT_SOURCE_DIR}/test_pasted.py)
+  postbag_add_process_test(integration_c_recipes
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_c_recipes.py)
   set(script ${CMAKE_CURRENT_SOURCE_DIR}/test_starter_product.py)
   postbag_add_process_test(integration_starter_product ${script} Product)
   postbag_add_process_test(integration_starter_full_disk ${script} FullDisk)
   postbag_add_process_test(integration_starter_fallback ${script} Fallback)
   postbag_label(prove integration_starter_fallback integration_starter_full_disk)
-  set_property(TEST integration_pasted integration_starter_product
-    integration_starter_fallback integration_starter_full_disk
+  set_property(TEST integration_pasted integration_c_recipes
+    integration_starter_product integration_starter_fallback integration_starter_full_disk
     APPEND PROPERTY ENVIRONMENT
     "POSTBAG_LIBRARIES=$<TARGET_FILE:postbag_paho>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag>")
 endif()

@@ -4,6 +4,7 @@ it and the example programs. They must recover from errors, and must answer the
 commands of postbag-backend."""
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -43,6 +44,12 @@ class Case(rig.Case):
             [*compiler, "-Wall", "-Wextra", "-Werror", "-I.", "-o", "program",
              f"-I{pages.ROOT}/include", DRIVERS / driver, *LINK],
             cwd=self.folder, check=True)
+        # tests/lint/tidy cannot check a driver, because it lacks pasted.inc.
+        if shutil.which("clang-tidy-14"):
+            subprocess.run(
+                ["clang-tidy-14", "--quiet", "--checks=-clang-analyzer-*",
+                 DRIVERS / driver, "--", "-I.", f"-I{pages.ROOT}/include"],
+                cwd=self.folder, check=True)
         return os.path.join(self.folder, "program")
 
 
@@ -81,9 +88,7 @@ class Configurations(rig.Case):
                           if "reply_dead = 1" not in texts[path]], [])
 
 
-class Handlers(Case):
-    """The back end gets an answer to good and to bad commands."""
-
+class WithBackEnd(Case):
     def setUp(self):
         super().setUp()
         self.server = self.broker()
@@ -109,6 +114,10 @@ class Handlers(Case):
             capture_output=True, timeout=rig.WAIT_S, check=False)
         self.said = done.stderr
         return done.returncode, done.stdout.strip()
+
+
+class Handlers(WithBackEnd):
+    """The back end gets an answer to good and to bad commands."""
 
     def send_one_way(self, name, payload):
         self.publish(self.server, f"gw/gw1/cmd/{name}", payload,
