@@ -10,3 +10,9 @@ add_subdirectory(host)
 file(GLOB starter_sources CONFIGURE_DEPENDS starter/src/*.c)
 add_library(postbag_starter OBJECT ${starter_sources})
 target_link_libraries(postbag_starter PRIVATE postbag::postbag postbag_build)
+
+# This is never built.  It gives clang-tidy the flags for the starter's tests.
+file(GLOB starter_tests CONFIGURE_DEPENDS starter/tests/*.c)
+add_library(postbag_starter_tests OBJECT EXCLUDE_FROM_ALL ${starter_tests})
+target_include_directories(postbag_starter_tests PRIVATE starter/src)
+target_link_libraries(postbag_starter_tests PRIVATE postbag::postbag)

@@ -28,17 +28,22 @@ def language(path):
     return None
 
 
-def new_scripts():
+def new_files():
     lines = Path("tests/lint/exempt").read_text("utf-8").splitlines()
     exempt = {Path(line) for line in lines if not line.startswith("#")}
     moved = {path.name for path in exempt if not path.exists()}
-    found = {"python": [], "shell": [], None: []}
     for folder in FOLDERS:
         for path in sorted(Path(folder).rglob("*")):
             if (path.is_file() and "node_modules" not in path.parts
                     and not FROZEN.match(str(path))
                     and path not in exempt and path.name not in moved):
-                found[language(path)].append(str(path))
+                yield path
+
+
+def new_scripts():
+    found = {"python": [], "shell": [], None: []}
+    for path in new_files():
+        found[language(path)].append(str(path))
     return found["python"], found["shell"]
 
 

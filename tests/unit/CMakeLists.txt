@@ -42,6 +42,7 @@ foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)
   string(REGEX REPLACE "^test_" "" module ${name})
   if(POSTBAG_TEST_WITHOUT_ASAN_UNITS AND NOT module IN_LIST not_in_asan)
+    list(APPEND omitted ${source})
     continue()
   endif()
   postbag_add_test(unit_${name} ${source} postbag_unit_support)
@@ -61,6 +62,12 @@ foreach(source ${unit_tests})
     postbag_label(threads unit_${name})
   endif()
 endforeach()
+if(omitted)
+  # This is never built.  It gives clang-tidy the flags for these files.
+  add_library(omitted_unit_tests OBJECT EXCLUDE_FROM_ALL ${omitted})
+  target_link_libraries(omitted_unit_tests PRIVATE postbag_unit_support postbag
+    postbag_build)
+endif()
 if(TARGET unit_test_year)
   foreach(life 2:8 3:8 4:8 5:8 6:16 8:16 7:32 11:64)
     string(REPLACE ":" ";" seed_and_mib ${life})
@@ -76,10 +83,8 @@ if(TARGET unit_test_year)
     endif()
   endforeach()
 endif()
-if(TARGET unit_test_schema_sql)
-  target_compile_definitions(unit_test_schema_sql PRIVATE
-    SCHEMA_SQL="${PROJECT_SOURCE_DIR}/docs/schema.sql")
-endif()
+set_property(SOURCE schema/test_schema_sql.c PROPERTY COMPILE_DEFINITIONS
+  SCHEMA_SQL="${PROJECT_SOURCE_DIR}/docs/schema.sql")
 # They make any statement fail.
 foreach(program no_statement no_statement_inbox no_statement_repair
     no_statement_salvage one_failure held_queue_refresh admin_upgrade refusal_table)

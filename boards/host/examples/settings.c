@@ -134,6 +134,7 @@ static void block_signals(void)
     (void)sigaddset(&signals, SIGHUP);
     (void)sigaddset(&signals, SIGUSR1);
     (void)sigaddset(&signals, SIGUSR2);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet */
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
 }
 

@@ -163,6 +163,7 @@ int main(int argc, char **argv)
     (void)sigemptyset(&signals);
     for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++)
         (void)sigaddset(&signals, handled[i]);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet */
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
     if (postbag_app_open_file(&app, path, &config))
         return 1;

@@ -71,7 +71,9 @@ static void on_signal(int number)
 
 static void start_children(void)
 {
-    char name[] = "grep", key[] = "SigBlk", file[] = "/proc/self/status";
+    char name[] = "grep";
+    char key[] = "SigBlk";
+    char file[] = "/proc/self/status";
     char *argv[] = {name, key, file, NULL};
     pid_t child;
 

@@ -39,6 +39,7 @@ int MQTTAsync_subscribe(MQTTAsync handle, const char *topic, int qos,
     FAIL_OR_CALL(MQTTAsync_subscribe, handle, topic, qos, response);
 }
 
+/* NOLINTNEXTLINE(readability-function-size): these are Paho's parameters */
 int MQTTAsync_send(MQTTAsync handle, const char *destinationName,
     int payloadlen, const void *payload, int qos, int retained,
     MQTTAsync_responseOptions *response)

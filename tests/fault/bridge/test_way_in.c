@@ -513,7 +513,8 @@ PLAIN_CASE(test_config_reload_reconnects_the_bridge_only_if_a_topic_is_refused)
 
 PLAIN_CASE(test_equal_filters_count_as_one_subscription)
 {
-    char wide[] = "set/#", narrow[] = "set/a";
+    char wide[] = "set/#";
+    char narrow[] = "set/a";
     struct rule list[] = {{.is_source = {1, 0}, .filter = {wide, wide}},
         {.is_source = {0, 1}, .filter = {wide, wide}},
         {.is_source = {0, 1}, .filter = {narrow, narrow}}};

@@ -43,7 +43,7 @@ void acl_inject(struct world *w, enum sim_event fault)
 
 int acl_denies(const struct world *w, const struct message *m)
 {
-    return w->acl.denied >> (model_topic(w, m) & 3) & 1;
+    return (w->acl.denied >> (model_topic(w, m) & 3) & 1) != 0;
 }
 
 int acl_ends_connections(const struct world *w)

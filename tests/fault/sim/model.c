@@ -39,7 +39,7 @@ struct message *model_at(struct world *w, int64_t seq)
 
 int number_of_command(const char *id)
 {
-    int n = id[0] == 'c' ? atoi(id + 1) : 0;
+    int n = id[0] == 'c' ? (int)strtol(id + 1, NULL, 10) : 0;
 
     return n >= 0 && n < MODEL_COMMANDS ? n : 0;
 }

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Run ESLint and TypeScript on the Node client and its examples.
+"""Run TypeScript on the Node client and its examples, and ESLint on all
+JavaScript that tests/lint/exempt does not list.
 
 port/node/postbag.d.ts is generated from the JSDoc; --write renews it.
 """
+import contextlib
 import shutil
 import sys
 import tempfile
@@ -10,6 +12,9 @@ from pathlib import Path
 
 import node_tools
 from node_tools import HERE, MODULES, ROOT
+
+sys.path.append(str(ROOT / "tests/lint"))
+import scripts  # noqa: E402
 
 DECLARATIONS = ROOT / "port/node/postbag.d.ts"
 SOURCE = [ROOT / "port/node/postbag.js",
@@ -25,15 +30,22 @@ TSCONFIG = """{
 }"""
 
 
+def eslint(folder):
+    with contextlib.chdir(ROOT):
+        paths = [path for path in scripts.new_files()
+                 if path.suffix in (".js", ".cjs", ".mjs")]
+    # The copy is in the build folder, where it finds its modules.
+    config = shutil.copy(HERE / "node/eslint.config.js", folder / "eslint.cjs")
+    node_tools.run(MODULES / ".bin/eslint", "--config", config, *paths,
+                   cwd=ROOT)
+    print(f"eslint: {len(paths)} files")
+
+
 def main(folder):
-    (folder / "tests").mkdir()
+    eslint(folder)
     (folder / "tsconfig.json").write_text(TSCONFIG)
     for path in SOURCE:
         shutil.copy(path, folder)
-    for path in HERE.rglob("*.js"):
-        shutil.copy(path, folder / "tests")
-    node_tools.run(MODULES / ".bin/eslint", "--config",
-                   "tests/eslint.config.js", cwd=folder)
     node_tools.run(MODULES / ".bin/tsc", cwd=folder)
     fresh = ("// SPDX-License-Identifier: MIT\n// Generated from postbag.js.\n"
              + (folder / "out/postbag.d.ts").read_text())

@@ -68,7 +68,8 @@ PLAIN_CASE(test_last_close_invalidates_the_wal_but_keeps_its_disk_blocks)
 {
     const unsigned modes[] = {
         DB_WRITE, DB_ALONE, DB_WRITE | DB_SINGLE, DB_WRITE | DB_PADDED};
-    struct stat before, after;
+    struct stat before;
+    struct stat after;
 
     for (size_t i = 0; i < COUNT(modes); i++) {
         open_and_write(modes[i]);

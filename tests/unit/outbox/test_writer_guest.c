@@ -101,15 +101,14 @@ static void drop_locks(const char *suffix)
 static int visit(void)
 {
     char line[256];
-    int count = -1;
     FILE *out;
 
     (void)snprintf(
         line, sizeof(line), "sqlite3 %s 'SELECT count(*) FROM outbox'", t.path);
     out = popen(line, "r");
-    assert_int_equal(fscanf(out, "%d", &count), 1);
+    assert_non_null(fgets(line, sizeof(line), out));
     assert_ok(pclose(out));
-    return count;
+    return (int)strtol(line, NULL, 10);
 }
 
 static void assert_in_child(int (*holds)(void))

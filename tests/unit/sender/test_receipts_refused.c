@@ -17,8 +17,10 @@ static void forbid_s(struct relay *r, int seconds, int reason)
 
             if (r->out->sent[k].is_settled)
                 continue;
-            if (is_allowed || reason != 0)
-                fake_settle(r->out, k, is_allowed ? 0 : reason);
+            if (is_allowed)
+                fake_settle(r->out, k, 0);
+            else if (reason != 0)
+                fake_settle(r->out, k, reason);
             else
                 fake_lose(r->out, POSTBAG_ELINK, 0);
         }

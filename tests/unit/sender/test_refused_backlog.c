@@ -55,8 +55,8 @@ static void accept_or_refuse(void *transport, const struct fake_sent *s)
     }
     broker.accepted++;
     if (s->key[0] != '\0') {
-        assert_true(s->seq > broker.last_of_key[atoi(s->key)]);
-        broker.last_of_key[atoi(s->key)] = s->seq;
+        assert_true(s->seq > broker.last_of_key[strtol(s->key, NULL, 10)]);
+        broker.last_of_key[strtol(s->key, NULL, 10)] = s->seq;
     }
 }
 
