@@ -62,6 +62,7 @@ static postbag_outcome throws_twice(
     return POSTBAG_DONE;
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): an exception fails the test
 int main(int argc, char **argv)
 {
     auto options = postbag_defaults<postbag_config>();
