@@ -128,6 +128,7 @@ static int take(void)
 {
     int err = sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL);
 
+    set_bytes(":status", NULL, -1, 1);
     set_bytes(":answer", answer, -1, 1);
     if (err == SQLITE_OK)
         err = run(MOVE);
