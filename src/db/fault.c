@@ -114,8 +114,8 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path)
     if (extended == SQLITE_IOERR_GETTEMPPATH)
         text = "no folder for temporary files: set SQLITE_TMPDIR";
     if (err == POSTBAG_EIO && extended == SQLITE_IOERR_SHMMAP)
-        text = "the -shm file cannot be mapped: storage without mmap needs"
-               " option single_process";
+        text = "cannot map the -shm file: use UBIFS or ext4; storage without"
+               " mmap needs option single_process";
     /* Remove the prefix "postbag: " of our triggers' messages, which is redundant
      * in a Postbag error. */
     if (strncmp(text, ours, strlen(ours)) == 0)

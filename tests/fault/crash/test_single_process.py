@@ -97,7 +97,8 @@ class NoMmap(Kills):
         done = subprocess.run([rig.COMMAND, "init", self.db_path], check=False,
                               capture_output=True, text=True)
         self.assertEqual(done.returncode, 1)
-        self.assertIn("without mmap needs option single_process", done.stderr)
+        self.assertRegex(done.stderr,
+                         "UBIFS.*without mmap needs option single_process")
         test_fs_cut.run(rig.COMMAND, "init", self.db_path, "--single-process")
         self.verify()
 
