@@ -12,7 +12,10 @@
 #   threads    under TSan
 #
 # The gate runs the tests labelled slow_asan under ASan and UBSan.
-find_package(Python3 COMPONENTS Interpreter REQUIRED)
+find_package(Python3 COMPONENTS Interpreter)
+if(NOT Python3_FOUND)
+  postbag_missing("Python 3 for its tests, or -DPOSTBAG_TESTS=OFF")
+endif()
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 
 # cmocka 2 deprecates macros whose replacements cmocka 1 lacks.  Some releases
@@ -23,7 +26,10 @@ add_compile_definitions(
 # postbag_add_test(NAME SOURCE [LIBRARY ...]): a cmocka program.  It may include
 # the internal headers of src/.
 function(postbag_add_test name source)
-  find_library(CMOCKA_LIBRARY cmocka REQUIRED)
+  find_library(CMOCKA_LIBRARY cmocka)
+  if(NOT CMOCKA_LIBRARY)
+    postbag_missing("cmocka for its tests, or -DPOSTBAG_TESTS=OFF")
+  endif()
   add_executable(${name} ${source})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/src ${support})
   target_link_libraries(${name} PRIVATE ${ARGN} postbag_linux postbag

@@ -126,7 +126,8 @@ int postbag__paho_check_receiving(
         return POSTBAG_OK;
     return postbag__paho_refuse(why, POSTBAG_EINVAL,
         "cannot subscribe: Paho %s acknowledges a message before it is stored, "
-        "which loses commands; install Paho 1.3.12 or later",
+        "which loses commands; install Paho 1.3.12 or later, or build with "
+        "port/dist/sdk",
         version);
 }
 

@@ -91,6 +91,7 @@ if(TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
     $<TARGET_FILE:postbag_cli>)
 endif()
 package_test(subproject ${Python3_EXECUTABLE} -B ${here}/test_subproject.py)
+package_test(configure ${Python3_EXECUTABLE} -B ${here}/test_configure.py)
 package_test(run_path ${Python3_EXECUTABLE} ${here}/test_run_path.py)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
@@ -110,3 +111,5 @@ postbag_add_job(gateway_booted prove armhf ${Python3_EXECUTABLE} ${here}/booted.
 if(TEST gateway_booted)
   set_tests_properties(gateway_demo gateway_booted PROPERTIES COST 1000)
 endif()
+
+add_subdirectory(sdk)

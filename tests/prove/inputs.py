@@ -27,6 +27,7 @@ ALSO = {"docs_": r".*\.md$",
         "package_debian": r".*\.md$|tests/package/test_debs",
         "machines_": "tests/(run|unit|contract|integration|fault/crash)",
         "cross_": "tests/(unit|contract/port|fault/sim)/",
+        "package_sdk_": "tests/package/cross/apt",
         "musl_": "tests/package/cross/apt",
         "musl_suite": r"tests/(unit|contract)/|README\.md|docs/schema",
         "bench_budget": "tests/package/(cross/|writer)"}

@@ -3,11 +3,21 @@
 # installed beside postbagConfig.cmake, by everyone who finds the package, so
 # that no path of the build machine gets into the package.
 
+# A cross build without a toolchain file looks native, so every build gets the hint.
+function(postbag_missing)
+  message(FATAL_ERROR "Postbag needs " ${ARGN} ".\n"
+    "For a cross build, Postbag's script port/dist/sdk builds Postbag and the "
+    "libraries that your SDK lacks.  See docs/guides/sdk.md.")
+endfunction()
+
 # CMake has renamed SQLite::SQLite3 to SQLite3::SQLite3, and the application may
 # define either.  postbag::sqlite stands for the one to use.
 macro(postbag_find_sqlite)
   if(NOT TARGET SQLite::SQLite3 AND NOT TARGET SQLite3::SQLite3)
-    find_package(SQLite3 3.37 REQUIRED)
+    find_package(SQLite3 3.37)
+    if(NOT SQLite3_FOUND)
+      postbag_missing("SQLite 3.37 or later, with its header")
+    endif()
     foreach(postbag_name SQLite::SQLite3 SQLite3::SQLite3)
       if(TARGET ${postbag_name})
         set_target_properties(${postbag_name} PROPERTIES IMPORTED_GLOBAL TRUE)
@@ -44,7 +54,7 @@ macro(postbag_find_threads)
 endmacro()
 
 # An imported target for a library that has no usable CMake package.
-function(postbag_import target header library)
+function(postbag_import target header library project)
   if(TARGET ${target})
     return()
   endif()
@@ -53,8 +63,8 @@ function(postbag_import target header library)
   find_library(${name}_LIBRARY ${library})
   mark_as_advanced(${name}_INCLUDE_DIR ${name}_LIBRARY)
   if(NOT ${name}_INCLUDE_DIR OR NOT ${name}_LIBRARY)
-    message(FATAL_ERROR "Postbag needs ${header} and the library ${library}; "
-      "set ${name}_INCLUDE_DIR and ${name}_LIBRARY if they are elsewhere")
+    postbag_missing("${header} and the library ${library}, from ${project}.  "
+      "Set ${name}_INCLUDE_DIR and ${name}_LIBRARY if they are elsewhere")
   endif()
   add_library(${target} UNKNOWN IMPORTED GLOBAL)
   set_target_properties(${target} PROPERTIES
@@ -81,12 +91,12 @@ function(postbag_adopt target)
 endfunction()
 
 macro(postbag_find_uuid)
-  postbag_import(postbag::uuid uuid/uuid.h uuid)
+  postbag_import(postbag::uuid uuid/uuid.h uuid util-linux)
 endmacro()
 
 macro(postbag_find_zlib)
   postbag_adopt(postbag::zlib ZLIB::ZLIB)
-  postbag_import(postbag::zlib zlib.h z)
+  postbag_import(postbag::zlib zlib.h z zlib)
 endmacro()
 
 # Debian's CMake package of Paho misreports its version.  So unless the project
@@ -99,13 +109,16 @@ function(postbag_choose_paho library)
       "project's Paho has no such library that fits.  POSTBAG_WITH_TLS needs "
       "PAHO_WITH_SSL, and POSTBAG_STATIC needs PAHO_BUILD_STATIC.")
   endif()
-  postbag_import(postbag::mqtt MQTTAsync.h ${library})
+  postbag_import(postbag::mqtt MQTTAsync.h ${library} "Paho MQTT C 1.3.12 or later")
 endfunction()
 
 macro(postbag_find_paho with_tls)
   if(${with_tls})
     if(NOT TARGET OpenSSL::SSL)
-      find_package(OpenSSL 3.0 REQUIRED)
+      find_package(OpenSSL 3.0)
+      if(NOT OPENSSL_FOUND AND NOT OpenSSL_FOUND)
+        postbag_missing("OpenSSL 3 or later, with its headers")
+      endif()
       set_target_properties(OpenSSL::SSL OpenSSL::Crypto
         PROPERTIES IMPORTED_GLOBAL TRUE)
     endif()

@@ -16,7 +16,7 @@ own_apt() {
     mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Component: main' \
         'Origin: Debian' "Codename: $ours" | sed -n 1p)
     if [ -z "$mirror" ]; then
-        echo "apt knows no mirror of Debian $ours (run apt-get update)" >&2
+        echo "apt knows no mirror of Debian (on Debian, run apt-get update)" >&2
         return 1
     fi
     rm -rf "$folder"

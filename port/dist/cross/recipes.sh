@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2034,SC2154 # the parts share variables
-# Part of port/dist/static: what it builds, in this order.  Each recipe runs in a
-# copy of its sources, and installs into $sysroot and $licenses.
+# The libraries that port/dist/static and port/dist/sdk build.  Each recipe runs
+# in a copy of its sources, and installs into $sysroot and $licenses.
 
-dependencies=(musl openssl gcc paho uuid zlib sqlite)
 # Debian's source packages.
 declare -A package_of=(
     [musl]=musl
@@ -13,6 +12,15 @@ declare -A package_of=(
     [uuid]=util-linux
     [zlib]=zlib
     [sqlite]=sqlite3)
+# The same releases, for users who get the sources themselves.
+declare -A upstream_of=(
+    [musl]="musl 1.2.5, https://musl.libc.org"
+    [openssl]="OpenSSL 3.5, https://github.com/openssl/openssl"
+    [gcc]="GCC 14, https://gcc.gnu.org"
+    [paho]="Paho MQTT C 1.3.14, https://github.com/eclipse-paho/paho.mqtt.c"
+    [uuid]="util-linux 2.41, https://github.com/util-linux/util-linux"
+    [zlib]="zlib 1.3, https://zlib.net"
+    [sqlite]="SQLite 3.46 or a later amalgamation, https://sqlite.org")
 
 # write_pc NAME VERSION LIBRARIES: a file for pkg-config.
 write_pc() {
@@ -77,11 +85,11 @@ build_gcc() {
 
 # Up to 1.3.12, Paho has functions with the names of libuuid's.
 build_paho() {
-    cmake -S . -B musl "${cmake_options[@]}" -DPAHO_WITH_SSL=ON \
+    cmake -S . -B cross "${cmake_options[@]}" -DPAHO_WITH_SSL=ON \
         -DPAHO_BUILD_STATIC=ON -DPAHO_BUILD_SHARED=OFF -DPAHO_ENABLE_TESTING=OFF
-    cmake --build musl -j "$jobs" --target paho-mqtt3as-static
+    cmake --build cross -j "$jobs" --target paho-mqtt3as-static
     "$triplet-objcopy" --localize-symbol=uuid_{generate,unparse} \
-        musl/src/libpaho-mqtt3as.a "$sysroot/lib/libpaho-mqtt3as.a"
+        cross/src/libpaho-mqtt3as.a "$sysroot/lib/libpaho-mqtt3as.a"
     cp src/MQTT{Async,ClientPersistence,ExportDeclarations}.h \
         src/MQTT{Properties,ReasonCodes,SubscribeOpts}.h "$sysroot/include"
     cp LICENSE NOTICE edl-v10 epl-v20 "$licenses"
@@ -114,7 +122,7 @@ build_zlib() {
 # With the extensions that an application's tables and triggers commonly use.
 build_sqlite() {
     [ -e sqlite3.c ] || { ./configure --disable-tcl && make sqlite3.c TOP=.; }
-    "$cc" -c -Os sqlite3.c -DSQLITE_OMIT_LOAD_EXTENSION -DUSE_PREAD \
+    "$cc" -c -Os sqlite3.c "${sqlite_options[@]}" -DUSE_PREAD \
         -DHAVE_{USLEEP,FDATASYNC,POSIX_FALLOCATE,LOCALTIME_R,GMTIME_R} \
         -DSQLITE_ENABLE_{JSON1,FTS4,FTS5,RTREE,MATH_FUNCTIONS,DBSTAT_VTAB}
     "$triplet-ar" rcs "$sysroot/lib/libsqlite3.a" sqlite3.o

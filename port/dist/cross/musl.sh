@@ -30,18 +30,8 @@ exec $triplet-gcc --sysroot="\$sysroot" -B"\$sysroot/lib" -L"\$sysroot/lib" \\
 END
     chmod +x "$sysroot/bin/$cc"
     cat >"$sysroot/toolchain.cmake" <<END
-set(CMAKE_SYSTEM_NAME Linux)
-set(CMAKE_SYSTEM_PROCESSOR ${triplet%%-*})
+$(common_toolchain)
 set(CMAKE_C_COMPILER "\${CMAKE_CURRENT_LIST_DIR}/bin/$cc")
-foreach(tool ar ranlib objcopy strip)
-  string(TOUPPER CMAKE_\${tool} variable)
-  find_program(\${variable} $triplet-\${tool})
-endforeach()
-set(CMAKE_FIND_ROOT_PATH "\${CMAKE_CURRENT_LIST_DIR}")
-set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
-set(CMAKE_FIND_ROOT_PATH_MODE_LIBRARY ONLY)
-set(CMAKE_FIND_ROOT_PATH_MODE_INCLUDE ONLY)
-set(CMAKE_FIND_ROOT_PATH_MODE_PACKAGE ONLY)
 set(ENV{PKG_CONFIG_LIBDIR} "\${CMAKE_CURRENT_LIST_DIR}/lib/pkgconfig")
 END
     cmake_options=(-G Ninja "-DCMAKE_TOOLCHAIN_FILE=$sysroot/toolchain.cmake"
