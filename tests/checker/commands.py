@@ -28,9 +28,11 @@ from world import BURST
 HANDLERS = Path(__file__).resolve().parent / "handlers"
 CLIENT = HANDLERS.parents[2] / "port/python"
 MAX_ATTEMPTS = 4  # the relay's global option max_attempts
-CONSUMERS = (Consumer("plain", "relay", MAX_ATTEMPTS),
+CONSUMERS = (Consumer("plain", "relay", None),
              Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
-             Consumer("script", "script", 12), Consumer("client", "client", 3))
+             Consumer("script", "script", None),
+             Consumer("client", "client", 3),
+             Consumer("commands", "client", None))
 COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
 # The kinds of command that each type of handler gets. The shell script gets no
 # commands of the kind `fail`. It would report them with `postbag inbox fail`,
@@ -47,7 +49,7 @@ class CommandPlan(SuitePlan):
 
     def _prepare(self):
         super()._prepare()
-        self._fix("max_attempts", MAX_ATTEMPTS)
+        self._fix("max_attempts", None if self.from_setup else MAX_ATTEMPTS)
         self._fix("reply_dead", self.rng.choice((None, 1)))
 
     def _traffic(self):
@@ -96,11 +98,13 @@ class CommandWorld(SuiteWorld):
             self._start_puller(runner)
 
     def _sections(self):
-        self.consumers = CONSUMERS
+        plain = CONSUMERS[0]._replace(
+            max_attempts=self.plan.options.get("max_attempts"))
+        self.consumers = (plain, *CONSUMERS[1:])
         if "consumer.max_attempts" not in self.devices[0].known_options():
             # This release lacks max_attempts per consumer, and is too old for
             # the Python client.  Keep only the consumers "plain" and "script".
-            self.consumers = (CONSUMERS[0], CONSUMERS[3])
+            self.consumers = (plain, CONSUMERS[3])
         self.db.execute("CREATE TABLE effect(id)")
         settings = {**super()._sections(), "reply_topics": "gw/reply/#"}
         for name, runner, max_attempts in self.consumers:
@@ -108,7 +112,7 @@ class CommandWorld(SuiteWorld):
             if runner == "relay":
                 settings[f"consumer {name}.exec"] = \
                     f'"{HANDLERS}/program.sh" "{self.runs_path}"'
-            if runner == "relay" and max_attempts != MAX_ATTEMPTS:
+            if runner == "relay" and name != plain.name:
                 settings[f"consumer {name}.max_attempts"] = max_attempts
         return settings
 

@@ -25,10 +25,12 @@ from suite_model import has_arrived, unreported
 KINDS = {"ok": (1, "done"), "slow": (1, "done"), "flaky": (2, "done"),
          "reject": (1, "dead"), "fail": (float("inf"), "dead"),
          "put": (1, "done")}
+DEFAULT_ATTEMPTS = 12
 REPLY_TOPIC, EFFECT_TOPIC = "gw/reply/{id}", "gw/effect/{id}"
 
 # `runner` names the process that runs the consumer's handler: "relay",
-# "script" (a shell script) or "client" (the Python client).
+# "script" (a shell script) or "client" (the Python client).  `max_attempts` is
+# None if the user has not set it.
 Consumer = collections.namedtuple("Consumer", "name runner max_attempts")
 
 
@@ -52,11 +54,15 @@ class Command:
                 f" runs {self.attempts}")
 
 
+def most_attempts(command):
+    return command.consumer.max_attempts or DEFAULT_ATTEMPTS
+
+
 def planned(command):
     """Returns how often the command's handler runs, and the command's final
     state, if no process is killed."""
     runs, state = KINDS[command.kind]
-    limit = command.consumer.max_attempts
+    limit = most_attempts(command)
     return (runs, state) if runs <= limit else (limit, "dead")
 
 
@@ -100,7 +106,7 @@ def wrong_runs(commands, kills):
 @rule("C2", "a program ran more often than max_attempts")
 def too_many_runs(commands):
     return (str(one) for one in commands if one.consumer.runner == "relay"
-            and len(one.attempts) > one.consumer.max_attempts)
+            and len(one.attempts) > most_attempts(one))
 
 
 @rule("C3", "POSTBAG_ATTEMPT did not rise, or two runs overlapped")

@@ -51,6 +51,8 @@ def read_state(db, dest):
         state.settled_rows, = column(
             "SELECT count(*) FROM outbox WHERE seq NOT IN"
             f" (SELECT seq FROM {ABOVE_CURSOR})")
+        state.stored = column("SELECT seq FROM outbox")
+        state.read_by = time.time()
         state.paused, = column("SELECT paused FROM outbox_dest WHERE name = ?")
         state.max_bytes, = column(
             "SELECT value FROM outbox_meta WHERE key = 'max_bytes'")
@@ -141,23 +143,22 @@ class Device:
         put, such as a reply."""
         newest = len(self.messages)
         rows = {seq: row for seq, *row in self.db.execute(
-            "SELECT seq, id, topic, CAST(payload AS BLOB), priority, dest"
-            " FROM outbox WHERE seq > ?", (newest,))}
+            "SELECT seq, id, topic, CAST(payload AS BLOB), priority, dest,"
+            " created_ms / 1e3 FROM outbox WHERE seq > ?", (newest,))}
         stored = {str(uuid.UUID(bytes=row[0])) for row in rows.values()}
         expected = list(reversed(expected))
         for seq in range(newest + 1, max(rows, default=0) + 1):
             if seq in rows:
-                id_, topic, payload, lane, dest = rows[seq]
+                id_, topic, payload, lane, dest, at = rows[seq]
                 message = Message(topic, payload, lane=lane, dest=dest,
-                                  id=str(uuid.UUID(bytes=id_)))
+                                  id=str(uuid.UUID(bytes=id_)), put_at=at)
                 is_ours = expected and expected[-1].id == message.id
             else:
-                message = Message()
+                message = Message(put_at=time.time())
                 is_ours = expected and expected[-1].id not in stored
             if is_ours:
                 message = expected.pop()
             else:
-                message.put_at = time.time()
                 self.stored_by_relay.append(message)
             self._add(message, seq)
         if rows:

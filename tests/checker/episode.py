@@ -64,6 +64,8 @@ class Episode:
         self.longest_wait = None
         # On a card, the longest unexcused wait of each kind, in seconds.
         self.card_waits = {}
+        # How many delivered messages were purged, if the run outlives keep_s.
+        self.purged = None
 
     def run(self):
         try:
@@ -75,6 +77,7 @@ class Episode:
             if self._completes() and self._accepts_puts() \
                     and self._completes() and self._keeps_pace():
                 self._judge_end()
+                self._judge_purge()
         finally:
             self.world.close()
         if progress := self.world.progress:
@@ -273,6 +276,14 @@ class Episode:
         if not world.has_small_disk:
             self._audit()
         self._verify()
+
+    def _judge_purge(self):
+        if not self.plan.outlives_keep_s:
+            return
+        for relay in self.world.relays:
+            self._record(lasting(lambda: model.never_purged(self._view(relay)),
+                                 STALL_S))
+        self.purged = len(model.purged(self._view(self.world.relays[0])))
 
     def _verify(self):
         for gateway in self.world.devices:

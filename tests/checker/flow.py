@@ -4,7 +4,9 @@
 outages in which the writer fills the disk.
 
 Without CASES it runs the quick cases, or the grid with POSTBAG_PROVE=1.
-A `remote` case has receipts, and the keep_s of `postbag setup --remote`.
+A `remote` case starts from the file of `postbag setup --remote`, but has no
+max_bytes.  A `setup` case keeps that limit too.  An `aged` case is a `setup`
+case that outlives keep_s.
 """
 import argparse
 import collections
@@ -26,10 +28,10 @@ import backend  # noqa: E402
 import device  # noqa: E402
 import mounts  # noqa: E402
 import mqttwire as wire  # noqa: E402
-import options  # noqa: E402
 import proof  # noqa: E402
 import relay  # noqa: E402
 import rig  # noqa: E402
+import setup_file  # noqa: E402
 
 MIB = 1 << 20
 TURNOVER = 10
@@ -47,23 +49,24 @@ PATIENCE_S = .6
 FAIR_SHARE = 1 / 3
 # Kept messages must leave this share of the disk to other files.
 FREE_SHARE = 1 / 4
-QUICK = ("3,mixed,sql", "16,60000,sql,remote")
+QUICK = ("3,mixed,sql", "16,60000,sql,remote", "8,4000,sql,aged")
 GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
         "3,100,sql", "3,4000,cli", "3,60000,sql", "3,500000,cli",
         "8,4000,sql", "8,60000,cli", "8,500000,sql",
-        "16,4000,sql", "16,60000,sql", "16,500000,cli")
+        "16,4000,sql", "16,60000,sql", "16,500000,cli",
+        "3,4000,cli,setup", "8,mixed,sql,setup", "16,60000,sql,setup")
+SETUP_KINDS = ("remote", "setup", "aged")
 
-Case = collections.namedtuple(
-    "Case", "name disk_bytes sizes writer receipts is_remote")
+Case = collections.namedtuple("Case", "name disk_bytes sizes writer kind")
 
 
 def parse_case(name):
     mib, size, writer, *rest = name.split(",")
-    if writer not in BATCH_BYTES or rest not in ([], ["receipts"], ["remote"]):
+    kind = ",".join(rest)
+    if writer not in BATCH_BYTES or kind not in ("", "receipts", *SETUP_KINDS):
         raise ValueError(name)
     return Case(name, int(mib) * MIB,
-                MIXED if size == "mixed" else (int(size),), writer, bool(rest),
-                rest == ["remote"])
+                MIXED if size == "mixed" else (int(size),), writer, kind)
 
 
 def payload(number, size):
@@ -174,7 +177,7 @@ class Flow:
         broker = rig.Broker(folder, lines=["set_tcp_nodelay true"])
         stack.callback(broker.kill)
         self.subscriber = Subscriber(broker.port)
-        if case.receipts:
+        if case.kind:
             consumer = backend.Consumer(
                 folder, tools.python, os.path.join(
                     HERE, "../../boards/host/examples/backend"), broker.port)
@@ -182,11 +185,15 @@ class Flow:
         self.gateway = device.Device(folder, "gw", tools.command)
         mounts.small_disk(self.gateway.disk, case.disk_bytes)
         stack.callback(mounts.unmount, self.gateway.disk)
-        self.gateway.cli("init").check_returncode()
+        written = {}
+        if case.kind in SETUP_KINDS:
+            written = setup_file.create(tools.command, self.gateway)
+        else:
+            self.gateway.cli("init").check_returncode()
         self.gateway.open()
         stack.callback(self.gateway.db.close)
         self.relay = relay.Relay(folder, self.gateway, "main", broker.port, 0)
-        relay.write(self.relay.ini, self._settings(tools))
+        relay.write(self.relay.ini, self._settings(written))
         self.relay.start()
         stack.callback(self.relay.process.kill)
         rig.wait_for(lambda: self.gateway.db.execute(
@@ -194,19 +201,24 @@ class Flow:
         ).fetchall(), "the relay guards the disk against plain SQL")
         self.writer = Writer(self.gateway, case)
 
-    def _settings(self, tools):
+    def _settings(self, written):
         settings = {
+            **written,
             "db": self.gateway.path, "run_dir": self.gateway.run_dir,
             "reconnect_base_ms": 50, "reconnect_cap_ms": 100,
             "mqtt.uri": f"tcp://127.0.0.1:{self.relay.proxy.port}",
             "mqtt.client_id": "gw"}
         if max(self.case.sizes) > 60000:
             settings["max_payload"] = MAX_PAYLOAD
-        if self.case.receipts:
+        if self.case.kind == "receipts":
             settings.update(receipt_topic="gw/receipts", source="/gw")
-        if self.case.is_remote:
-            settings.update(keep_s=options.remote_keep_s(tools.command),
-                            receipt_s=1)
+        if written:
+            settings.update(receipt_s=1, ack_delay_ms=1000, bulk_rate=100000,
+                            start_jitter_ms=50)
+        if self.case.kind == "remote":
+            settings["max_bytes"] = "unlimited"
+        if self.case.kind == "aged":
+            settings["keep_s"] = 1
         return settings
 
     def _put_until(self, share):
@@ -243,7 +255,7 @@ class Flow:
             " WHERE seq > confirmed").fetchall()
 
     def run(self):
-        if self.case.is_remote:
+        if self.case.kind in SETUP_KINDS:
             self._keep_messages()
         for share, starts_empty in ((.2, True), (.5, False), (.8, True)):
             self._put_until(share)
@@ -261,7 +273,17 @@ class Flow:
         assert self.relay.is_running(), "the relay has ended"
         done = self.gateway.cli("verify")
         assert done.returncode == 0, (done.stdout + done.stderr).decode()
-        assert min(self.shares) >= FAIR_SHARE, "an outage stored too little"
+        assert min(self.shares) >= self._due_share(), \
+            "an outage stored too little"
+
+    def _due_share(self):
+        if self.case.kind not in ("setup", "aged"):
+            return FAIR_SHARE
+        # Bulk gets seven eighths of max_bytes, which also counts the topics.
+        # The last transaction is refused as a whole.
+        size = min(self.case.sizes)
+        limit = self.gateway.limits()["max_bytes"] * 7 / 8 - BATCH_BYTES["sql"]
+        return limit * size / (size + len(TOPIC)) / self.case.disk_bytes
 
     def summary(self):
         return (f"{len(self.writer.accepted)} messages,"
@@ -290,7 +312,8 @@ def run_case(case, tools):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", type=parse_case, metavar="CASES",
-                        help="MIB,BYTES|mixed,sql|cli[,receipts|remote]")
+                        help="MIB,BYTES|mixed,sql|cli"
+                        "[,receipts|remote|setup|aged]")
     parser.add_argument("--command", default=rig.COMMAND, type=os.path.abspath,
                         required=not rig.COMMAND,
                         help="the postbag to test (default POSTBAG_COMMAND)")

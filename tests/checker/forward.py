@@ -112,7 +112,7 @@ class ForwardWorld(SuiteWorld):
         # gets them only when the broker replays them.
         for side in (LOCAL, REMOTE):
             self.publish_to(side, [(rules.OLD_TOPICS[side], True)])
-            self.proxies[side].ignored_topic = STATE_TOPICS[side]
+            self.proxies[side].ignored_topics.add(STATE_TOPICS[side])
         self.relay.environment["NOTIFY_SOCKET"] = self.notifications.path
         return {**super()._sections(), **self._settings()}
 
@@ -203,7 +203,9 @@ class ForwardWorld(SuiteWorld):
         _, old = self.history.configs[-1]
         self.history.configs.append((time.time(), tuple(
             section if one.name == section.name else one for one in old)))
-        relay.sections = self._settings()
+        relay.sections = {
+            name: value for name, value in relay.sections.items()
+            if not name.startswith("forward ")} | self._settings()
         relay.proxy.may_end_session |= not rules.keeps_session(
             self.history.configs[-1][1])
         if not relay.is_running() or relay.was_standby:

@@ -127,6 +127,9 @@ class State:
     # The number of rows that are still in the log, although every destination
     # has settled them.
     settled_rows: int = 0
+    # The seqs of all rows in the log, and a time just after they were read.
+    stored: set = field(default_factory=set)
+    read_by: float = 0
     paused: bool = False
     max_bytes: int = 0
     # What `postbag lost ls`, `postbag ls` and the view outbox_status reported

@@ -6,8 +6,8 @@ They come from the manual. "The consumer" is the back end.
 1. Every committed message reaches the consumer intact. If it does not, the
    database records its loss with a valid reason.
 2. A message is reported as confirmed only if the consumer has committed it.
-3. The order per key, coalescing, repeats and size limits work as the manual
-   states.
+3. The order per key, coalescing, repeats, size limits and keep_s work as the
+   manual states.
 4. When the faults end, all work completes and a put is accepted. While the
    broker refuses some messages, the others are still delivered.
 5. `postbag check` warns if messages are lost, or are delayed although the
@@ -30,6 +30,10 @@ ENVELOPE_BYTES = 450
 # 256 for two reasons: the relay purges only once per 256 rows, and a purge
 # stops at a seq that is a multiple of 256.
 PURGE_SLACK_ROWS = 600
+# The newest rows, which a purge may leave although keep_s has passed.
+UNPURGED_ROWS = 256
+# With a max_bytes below this, a message can take more of the receipt window.
+AMPLE_BYTES = 8 << 20
 # A held row and its index entries take fewer bytes than this, not counting the
 # payload.
 HELD_ROW_BYTES = 400
@@ -703,6 +707,37 @@ def unbounded_log(trails, state):
         yield f"{trails[0].name}: {state.settled_rows} rows, above {bound}"
 
 
+def purged(view):
+    return [m for m in view.known if m.seq not in view.state.stored
+            and view.is_surely_delivered(m)]
+
+
+@rule(3, "a delivered message was purged before keep_s had passed")
+def purged_early(view):
+    """A small disk is exempt, since keep_s yields if room is short.  The time
+    of a held message can start before its first send, when the cursor passes
+    it."""
+    trail = view.trail
+    keep_s = min(chosen.get("keep_s", 0) for _, chosen in trail.options)
+    if trail.disk_bytes or not keep_s:
+        return
+    may_be_held = any(map(view.may_have_failed, view.known))
+    for m in purged(view):
+        sends = trail.sent(m)
+        since = sends[0].at if sends and not may_be_held else m.put_at
+        if view.state.read_by + CLOCK_SLACK_S < since + keep_s:
+            yield view.describe(m)
+
+
+@rule(3, "delivered messages stay although keep_s has passed")
+def never_purged(view):
+    """Call this only when all work is complete, and allow time for keep_s and
+    the next purge."""
+    stored = view.state.stored
+    if max(stored) - min(stored) >= UNPURGED_ROWS:
+        yield f"{view.trail.name}: seq {min(stored)} of {max(stored)}"
+
+
 # Rule 4: while the broker refuses some messages, the others are delivered.
 
 def allowed(view, is_refused):
@@ -787,7 +822,7 @@ def held_up(view):
     message."""
     trail, state = view.trail, view.state
     chosen = trail.options[-1][1]
-    if (state.paused or state.max_bytes or trail.rewinds
+    if (state.paused or 0 < state.max_bytes < AMPLE_BYTES or trail.rewinds
             or len(state.held) > len(state.dead())):
         return
     for lane in groups(view.own, lambda message: message.lane):
@@ -894,6 +929,6 @@ def false_alarm(view, report, happened):
 
 
 AT_ANY_TIME = (falsely_confirmed, falsely_dead, dead_of_acl, dead_of_hang_ups,
-               not_requeued, falsely_dropped)
+               not_requeued, falsely_dropped, purged_early)
 AT_THE_END = (*AT_ANY_TIME, unaccounted, overcounted, changed, out_of_order,
               stale_value, repeated, too_many_dead)

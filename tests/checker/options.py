@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The relay options that the checker chooses at random for each seed.  To test
 another option, add a row to OPTIONS."""
-import configparser
-import subprocess
-import tempfile
 from collections import namedtuple
 
 # `chance` is the probability that a seed sets the option.  `reloads` is the
@@ -54,18 +51,6 @@ STORED = ("receipt_topic", "receipt_window", "receipt_s", "raw_topics")
 LIMITS_OF_WAITING = ("max_attempts", "held_max_rows")
 RECEIPT_S = 1
 RECEIPT_WINDOW = 500  # Postbag's default for receipt_window
-
-
-def remote_keep_s(command):
-    """Returns the value of keep_s that `postbag setup --remote` writes."""
-    written = configparser.ConfigParser(interpolation=None)
-    with tempfile.TemporaryDirectory() as folder:
-        subprocess.run(
-            [command, "setup", "mqtt://127.0.0.1:1", "--offline", "--remote",
-             "--name=gw", f"--db={folder}/gw.db", f"--config={folder}/gw.ini"],
-            check=True, stdout=subprocess.DEVNULL)
-        written.read(f"{folder}/gw.ini", "utf-8")
-    return written["postbag"]["keep_s"]
 
 
 def draw(rng, excluded):

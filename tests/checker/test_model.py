@@ -64,6 +64,22 @@ class Controls(unittest.TestCase):
             {rule.__name__ for rule in model.AT_THE_END if rule(self.view())},
             set(rules))
 
+    def test_delivered_message_must_be_kept_for_keep_s(self):
+        self.trail.options = [(0, {**OPTIONS, "keep_s": 5})]
+        sent_at = self.send(self.put()).at
+        self.state.stored, self.state.read_by = {1}, sent_at + 4.5
+        self.expect()
+        self.state.stored = set()
+        self.expect("purged_early")
+        self.state.read_by = sent_at + 5
+        self.expect()
+
+    def test_only_the_newest_rows_may_outlast_keep_s(self):
+        self.state.stored = set(range(256, 512))
+        self.assertFalse(model.never_purged(self.view()))
+        self.state.stored.add(255)
+        self.assertTrue(model.never_purged(self.view()))
+
     def test_a_missing_message_needs_a_loss_record(self):
         message = self.put(ttl_ms=1000)
         self.expect("unaccounted")

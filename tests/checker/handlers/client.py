@@ -10,6 +10,7 @@ from pathlib import Path
 
 import postbag
 
+RETRIES = {"retry_base_ms": 50, "retry_cap_ms": 400}
 db, log = postbag.connect(sys.argv[1]), Path(sys.argv[2])
 
 
@@ -30,5 +31,7 @@ def handle(command):
     return f"re {id_}"
 
 
-postbag.Inbox(db).on("client", handle, max_attempts=3, retry_base_ms=50,
-                     retry_cap_ms=400).run()
+inbox = postbag.Inbox(db)
+inbox.on("client", handle, max_attempts=3, **RETRIES)
+inbox.on("commands", handle, **RETRIES)
+inbox.run()
