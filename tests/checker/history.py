@@ -172,6 +172,8 @@ class Trail:
     commands: list = field(default_factory=list)
     # The times at which the database was restored from a backup or cloned.
     rewinds: list = field(default_factory=list)
+    # The Messages that were settled but unconfirmed at a stop or a reload.
+    left_unconfirmed: set = field(default_factory=set)
     started_at: float = 0  # when the relay last started or reloaded
     connected_at: float = 0  # when the relay last sent a CONNECT
     resumed_at: float = 0  # when an operator last ended a pause

@@ -338,6 +338,16 @@ class View:
             or not send.is_readable and self.may_need_receipt(message)
             for send in self.trail.sent(message)))
 
+    def may_count_twice(self, message):
+        """Whether a skipped value may be counted as coalesced once more.  A
+        summary in outbox_lost names no seqs, so the next relay takes the value
+        for a sent one that the back end lacks."""
+        return (message in self.trail.left_unconfirmed
+                and not self.has_arrived(message)
+                and self.may_need_receipt(message)
+                and any(loss.reason == "coalesced" and not loss.exact
+                        for loss in self.records[message]))
+
     def is_cover(self, loss):
         """Whether this row of outbox_lost is a cover: a merge of several
         ranges of seqs. A cover is marked exact, although its range includes
@@ -375,6 +385,7 @@ class View:
         missing = set(self.missing)
         for message in self.own:
             copies = message.replays + message.handed_back + message.rewound
+            copies += self.may_count_twice(message)
             copies += (
                 message not in missing and message.seq not in self.state.held
                 and (not self.has_arrived(message)

@@ -113,8 +113,15 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
+                self._note_unconfirmed()
             self.trail.kills += kill or self._unrecorded_stops() > 0
         self.process = None
+
+    def _note_unconfirmed(self):
+        state = self.state()
+        self.trail.left_unconfirmed.update(
+            m for m in self.trail.own()
+            if state.is_unfinished(m) and not state.is_unsettled(m))
 
     def _unrecorded_stops(self):
         """Counts the stops at which the disk was full. They count as kills:
@@ -129,6 +136,7 @@ class Relay:
             starts, unrecorded = self._starts(), self._unrecorded_stops()
             self.process.signal(signal.SIGHUP)
             self._wait_started(starts)
+            self._note_unconfirmed()
             self.trail.kills += self._unrecorded_stops() > unrecorded
             self.proxy.starts += 1
         self.proxy.options = self.applied

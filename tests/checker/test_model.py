@@ -74,6 +74,16 @@ class Controls(unittest.TestCase):
         self.state.read_by = sent_at + 5
         self.expect()
 
+    def test_skipped_value_may_count_twice_only_in_a_summary_at_a_stop(self):
+        skipped = self.put(coalesce="level")
+        self.send(self.put(coalesce="level"))
+        self.record(1, 2, 2, "coalesced", exact=False)
+        self.expect("overcounted")
+        self.trail.left_unconfirmed.add(skipped)
+        self.expect()
+        self.record(1, 1, 2, "coalesced")
+        self.expect("overcounted")
+
     def test_only_the_newest_rows_may_outlast_keep_s(self):
         self.state.stored = set(range(256, 512))
         self.assertFalse(model.never_purged(self.view()))
