@@ -22,6 +22,7 @@ import rig
 from commands_model import Command, Consumer
 from episode import PATIENCE_S, lasting
 from messages import Publication
+from plan import Event
 from suite import SuiteEpisode, SuitePlan, SuiteWorld
 from world import BURST
 
@@ -39,7 +40,8 @@ COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
 # and that subcommand's default backoff is too long for this test.
 KINDS = {"relay": (*COMMON_KINDS, "flaky", "fail"),
          "script": (*COMMON_KINDS, "flaky"),
-         "client": (*COMMON_KINDS, "flaky", "fail", "put", "put")}
+         "client": (*COMMON_KINDS, "fail,ok", "fail", "put", "put")}
+CRASHES = ("crash", "crash,crash,ok", "fail,crash,ok", "crash,fail,crash,ok")
 KEYS = (None, "a", "a", "a", "b")
 
 
@@ -51,6 +53,11 @@ class CommandPlan(SuitePlan):
         super()._prepare()
         self._fix("max_attempts", None if self.from_setup else MAX_ATTEMPTS)
         self._fix("reply_dead", self.rng.choice((None, 1)))
+
+    def _generate(self):
+        super()._generate()
+        self.events.insert(self.rng.randrange(len(self.events)),
+                           Event("crashes", 0, {}))
 
     def _traffic(self):
         self._add("commands", count=self.rng.choice((1, 3, 8, 15)),
@@ -160,6 +167,10 @@ class CommandWorld(SuiteWorld):
         self._send([(one, rng.choice(KINDS[one.runner]))
                     for one in rng.choices(self.consumers, k=count)])
 
+    def crashes(self, _):
+        self._send([(one, kind) for one in self.consumers
+                    if one.runner == "client" for kind in CRASHES])
+
     def provoke(self, _, runner, seed):
         """Sends commands and waits briefly for a handler to start, so that the
         kill that follows is likely to interrupt it."""
@@ -199,6 +210,8 @@ class CommandWorld(SuiteWorld):
         states = dict(self.db.execute("SELECT id, state FROM inbox"))
         effects = collections.Counter(
             id_ for id_, in self.db.execute("SELECT id FROM effect"))
+        reasons = dict(self.db.execute(
+            "SELECT topic, json_extract(headers, '$.reason') FROM journal"))
         runs = collections.defaultdict(list)
         places = collections.defaultdict(list)
         lines = self.runs_path.read_text("utf-8").splitlines()
@@ -209,6 +222,7 @@ class CommandWorld(SuiteWorld):
         for one in self.sent:
             one.state, one.effects = states.get(one.id), effects[one.id]
             one.attempts = [attempt for attempt, _ in runs[one.id]]
+            one.reason = reasons.get(model.REPLY_TOPIC.format(id=one.id))
             one.places = places[one.id]
             one.overlaps = any(each != "alone" for _, each in runs[one.id])
         return self.sent

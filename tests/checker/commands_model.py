@@ -5,15 +5,18 @@ docs/commands.md and docs/clients.md. A "run" is one call of a handler.
 C1. Every command that the broker accepted ends as done or dead.
 C2. The handler's outcomes and max_attempts determine how often a command runs.
     Each kill of the handler's process may add or remove one run per consumer.
+    Without max_attempts, two recorded crashes in a row end a client's command.
 C3. When the relay runs a program as the handler, the attempt numbers of a
     command rise, and the program's runs never overlap.
 C4. A handler's effect commits once if the command is done. Otherwise it never
     commits.
 C5. A done command has one reply, which arrives unless its loss is reported.
+    With reply_dead, so has a dead one.  If two crashes ended it, that says so.
 C6. Commands with the same key run in order. The next one starts only after the
     last run of the previous one.
 """
 import collections
+import functools
 from dataclasses import dataclass, field
 
 from model import rule
@@ -21,11 +24,13 @@ from suite_model import has_arrived, unreported
 
 # For each kind of command: how many handler runs it needs, and its final
 # state.  The handler of a `put` command also puts a message.  If the outbox is
-# full, that command is retried without using an attempt.
+# full, that command is retried without using an attempt.  The client has more
+# kinds; see handlers/client.py.
 KINDS = {"ok": (1, "done"), "slow": (1, "done"), "flaky": (2, "done"),
          "reject": (1, "dead"), "fail": (float("inf"), "dead"),
          "put": (1, "done")}
 DEFAULT_ATTEMPTS = 12
+CRASHED = "the process ended"
 REPLY_TOPIC, EFFECT_TOPIC = "gw/reply/{id}", "gw/effect/{id}"
 
 # `runner` names the process that runs the consumer's handler: "relay",
@@ -45,6 +50,7 @@ class Command:
     overlaps: bool = False  # two runs of its consumer overlapped
     effects: int = 0
     key: str | None = None
+    reason: str | None = None  # the user property of its reply
     # The line number of each of this command's runs in the handlers' log.
     places: list = field(default_factory=list)
 
@@ -66,10 +72,40 @@ def planned(command):
     return (runs, state) if runs <= limit else (limit, "dead")
 
 
+def kills_of_client(command):
+    """Like kills_needed, for the Python client.  Each attempt has either ended
+    as the command asks, or by a kill, which counts as a crash."""
+    kinds, never = command.kind.split(","), float("inf")
+    last = max(command.attempts, default=0)
+
+    def end(state, attempt):
+        return 0 if command.state == state and last <= attempt else never
+
+    @functools.cache
+    def fewest(attempt, crashes):
+        if (attempt > most_attempts(command)
+                or crashes == 2 and not command.consumer.max_attempts):
+            return end("dead", attempt - 1)
+        kind = kinds[:attempt][-1]
+        if attempt not in command.attempts:
+            as_asked = never
+        elif kind in ("crash", "fail"):
+            as_asked = fewest(attempt + 1, (crashes + 1) * (kind == "crash"))
+        else:
+            as_asked = end(KINDS[kind][1], attempt)
+        return min(as_asked, 1 + fewest(attempt + 1, crashes + 1))
+
+    # A crash in the first attempt may go unrecorded, so that number repeats.
+    counted = [n for n in command.attempts if n > 1 or kinds[0] != "crash"]
+    return fewest(1, 0) + len(counted) - len(set(counted))
+
+
 def kills_needed(command):
     """Returns how often the handler's process must have been killed to explain
     the command's runs and state.  Returns infinity if no number of kills
     explains them."""
+    if command.consumer.runner == "client" and command.kind != "put":
+        return kills_of_client(command)
     runs, state = planned(command)
     count = len(command.attempts)
     if command.kind == "put":
@@ -136,17 +172,18 @@ def replies(commands, outbox):
 @rule("C5", "a reply is missing, wrong, or has two ids")
 def wrong_replies(commands, outbox):
     """A done command must have exactly one reply. With the option reply_dead,
-    a dead command must have an empty reply. But a dead command that the shell
-    script handled must have no reply, because the script calls `postbag inbox
-    fail`, which stores none."""
+    a dead command must have an empty reply."""
     answers_dead = any("reply_dead" in one for one in outbox.options)
     for one, rows in replies(commands, outbox).items():
         wanted = [b"re " + one.id.encode()] if one.state == "done" \
-            else [b""] * (answers_dead and one.consumer.runner != "script")
+            else [b""] * answers_dead
         found = [payload for _, payload
                  in {(row.id, row.payload) for row in rows}]
         if found != wanted:
             yield f"{one}; replies {found}"
+        elif (found and one.kind == "crash" and not one.consumer.max_attempts
+              and CRASHED not in (one.reason or "")):
+            yield f"{one}; reason {one.reason}"
 
 
 @rule("C5", "a reply neither arrived nor was reported as lost")

@@ -21,10 +21,10 @@ MAX_WAIT_S = 4
 # A trigger copies each outbox row into the table `journal`, because the row
 # may be purged before the checker reads it.
 JOURNAL = """
-CREATE TABLE journal(seq, id, topic, payload, at);
+CREATE TABLE journal(seq, id, topic, payload, at, headers);
 CREATE TRIGGER note AFTER INSERT ON outbox BEGIN
   INSERT INTO journal VALUES (NEW.seq, NEW.id, NEW.topic,
-    CAST(NEW.payload AS BLOB), NEW.created_ms / 1e3); END;
+    CAST(NEW.payload AS BLOB), NEW.created_ms / 1e3, NEW.headers); END;
 """
 
 
@@ -128,7 +128,8 @@ class SuiteWorld(World):
         proxy's list of sends, so that the list includes every send that the
         tables reflect."""
         state = self.relay.state()
-        rows = [Row(*row) for row in self.db.execute("SELECT * FROM journal")]
+        rows = [Row(*row) for row in self.db.execute(
+            "SELECT seq, id, topic, payload, at FROM journal")]
         sends = [send for send in self.relay.proxy.sends[:]
                  if send.topic not in messages.TOPICS]
         return Outbox(rows, sends, state.losses, state.dead(), [

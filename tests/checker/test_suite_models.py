@@ -277,6 +277,43 @@ class Commands(Case):
         one.attempts.append(2)
         self.expect("C2")
 
+    def test_two_recorded_crashes_must_end_a_command(self):
+        one = self.command("crash", "client", None, "dead", (1, 1, 2))
+        self.expect()
+        one.attempts.append(3)
+        self.kills["client"].append(self.tick())
+        self.expect("C2")
+
+    def test_crashes_must_use_all_attempts_that_the_user_has_set(self):
+        one = self.command("crash", "client", 3, "dead", (1, 2))
+        self.expect("C2")
+        one.attempts.append(3)
+        self.expect()
+
+    def test_ordinary_failure_must_start_the_count_of_crashes_afresh(self):
+        kind = "crash,fail,crash,ok"
+        self.command(kind, "client", None, "done", (1, 2, 3, 4))
+        self.expect()
+        self.command(kind, "client", None, "dead", (1, 2, 3))
+        self.expect("C2")
+
+    def test_one_kill_must_not_end_a_command(self):
+        self.command("fail,ok", "client", None, "dead", (1, 2))
+        self.kills["client"].append(self.tick())
+        self.expect("C2")
+        self.kills["client"].append(self.tick())
+        self.expect()
+
+    def test_sender_must_learn_that_crashes_ended_its_command(self):
+        one = self.command("crash", "client", None, "dead", (1, 2))
+        self.outbox.options.append({"reply_dead": 1})
+        topic = f"gw/reply/{one.id}"
+        self.store(topic, b"")
+        self.outbox.sends.append(Send(self.now, topic, acked=True))
+        self.expect("C5")
+        one.reason = "the process ended while the handler ran"
+        self.expect()
+
     def test_done_command_whose_handler_never_ran_is_a_violation(self):
         self.command(attempts=())
         self.kills["relay"].append(self.tick())

@@ -9,8 +9,8 @@ while :; do
     "${0%/*}/program.sh" "$log" <"$log.in" >"$log.out"
     case $? in
     0) set -- "done" "$db" "$n" -f "$log.out" --reply-topics 'gw/reply/#' ;;
-    65) set -- fail "$db" "$n" --reject ;;
-    *) set -- fail "$db" "$n" ;;
+    65) set -- fail "$db" "$n" --reject --reason 'as asked' ;;
+    *) set -- fail "$db" "$n" --reason 'as asked' ;;
     esac
     "$postbag" inbox "$@" --wait 30s || sleep 0.1
 done
