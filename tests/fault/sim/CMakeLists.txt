@@ -7,8 +7,8 @@ endif()
 file(GLOB memdisk CONFIGURE_DEPENDS ../../support/memdisk*.c)
 add_library(postbag_sim STATIC
   acl.c backend.c model.c broker.c episode.c firmware.c invariants.c
-  invariants_acl.c invariants_rows.c observer.c marks.c operator.c port.c process.c
-  stranger.c trials.c wire.c world.c ${memdisk})
+  invariants_acl.c invariants_crashes.c invariants_rows.c observer.c marks.c
+  operator.c port.c process.c replies.c stranger.c trials.c wire.c world.c ${memdisk})
 target_include_directories(postbag_sim PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/support)
 target_link_libraries(postbag_sim PRIVATE postbag postbag_build)
@@ -19,7 +19,16 @@ foreach(name episodes faults controls receipts batches)
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 COST 300)
 endforeach()
 
-postbag_label(prove sim_faults sim_controls sim_receipts sim_batches)
+if(TARGET postbag_cli AND NOT CMAKE_CROSSCOMPILING)
+  postbag_add_test(sim_setup test_setup.c
+    postbag_sim postbag_unit_support postbag_cli_parts)
+  add_dependencies(sim_setup postbag_cli)
+  target_compile_definitions(sim_setup PRIVATE
+    SIM_COMMAND="$<TARGET_FILE:postbag_cli>")
+  set_tests_properties(sim_setup PROPERTIES TIMEOUT 3600 COST 300)
+endif()
+
+postbag_label(prove sim_faults sim_controls sim_receipts sim_batches sim_setup)
 set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)
 
 postbag_add_test(sim_links test_links.c postbag_unit_support)

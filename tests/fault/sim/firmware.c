@@ -339,7 +339,7 @@ static void settle_unknown(struct process *p)
 
 /* ---- effects of commands ---- */
 
-static void reply(struct world *w, struct process *p, int txn,
+static void maybe_reply(struct world *w, struct process *p, int txn,
     const struct postbag_command *cmd, struct postbag_writer *writer)
 {
     struct postbag_id id;
@@ -362,6 +362,30 @@ static void reply(struct world *w, struct process *p, int txn,
         model_roll_back(w, m);
 }
 
+/* Returns 0 if the command must be retried. A full outbox is no reason for that. */
+static int reply(struct world *w, struct process *p, int txn,
+    const struct postbag_command *cmd, struct postbag_writer *writer)
+{
+    if (!w->p.answers_all) {
+        maybe_reply(w, p, txn, cmd, writer);
+        return 1;
+    }
+    enum postbag_outcome outcome =
+        postbag_reply_text(writer, cmd, "the result");
+    const struct postbag_fault *why = postbag_writer_fault(writer);
+
+    if (outcome == POSTBAG_REJECT ||
+        (outcome == POSTBAG_RETRY && why->code == POSTBAG_EFULL))
+        violation(w, "C3_effect_needs_no_room", "%s", why->text);
+    return outcome == POSTBAG_DONE;
+}
+
+static int should_crash(struct world *w, int command)
+{
+    return w->p.crashes != 0 && command % 5 == 0 && !w->is_healed &&
+           rng_chance(&w->rng, w->p.crashes);
+}
+
 static int number_of(const struct postbag_command *cmd)
 {
     char text[16] = "";
@@ -381,6 +405,9 @@ int firmware_handles(struct process *p, const struct postbag_command *cmd,
     int rc = insert_story_row(db, txn, command);
 
     S7_command_in_order(w, command, cmd->arrival);
+    C1_no_third_crash(w, command, cmd->attempt);
+    if (!p->is_dying && should_crash(w, command))
+        process_kill(p, "in the handler");
 
     if (rc == SQLITE_OK)
         rc = write_effect(db, command);
@@ -391,9 +418,9 @@ int firmware_handles(struct process *p, const struct postbag_command *cmd,
         w->model.commands[command].is_rejected |= is_rejected;
         return is_rejected ? POSTBAG_REJECT : POSTBAG_RETRY;
     }
-    reply(w, p, txn, cmd, writer);
-    model_end(w, txn, UNKNOWN, 0);
-    return POSTBAG_DONE;
+    int is_done = reply(w, p, txn, cmd, writer);
+    model_end(w, txn, is_done ? UNKNOWN : GONE, 0);
+    return is_done ? POSTBAG_DONE : POSTBAG_RETRY;
 }
 
 static void pull(struct process *p)
@@ -415,8 +442,8 @@ static void pull(struct process *p)
         roll_back(p);
         return;
     }
-    reply(w, p, p->firmware.txn, &cmd, p->writer);
-    if (postbag_inbox_done(p->writer, cmd.arrival) != POSTBAG_OK)
+    if (!reply(w, p, p->firmware.txn, &cmd, p->writer) ||
+        postbag_inbox_done(p->writer, cmd.arrival) != POSTBAG_OK)
         roll_back(p);
     else if (!is_lost(p))
         end_with_commit(p);

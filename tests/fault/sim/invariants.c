@@ -8,6 +8,7 @@
 
 #include "memdisk.h"
 #include "postbag/care.h"
+#include "replies.h"
 #include "world.h"
 
 static int number_of(const struct world *w, const struct message *m)
@@ -160,6 +161,30 @@ void R1_consumer_has_all(struct world *w)
             !(is_excused && model_may_drop(w, m)))
             violation(w, "R1_consumer_has_all", "m%d seq %" PRId64 " is lost",
                 i, m->seq);
+    }
+}
+
+/* keep_s yields to a full disk, which an I/O error may report too. After a reboot,
+ * the age comes from the wall clock, which the simulation sets to any time. */
+void K1_kept_for_keep_s(struct world *w)
+{
+    int64_t keep_us = (int64_t)w->p.config.keep_s * 1000000;
+    int may_yield = w->count[DISK_FULL] + w->count[IO_ERROR] > 0;
+
+    for (int i = 0; keep_us != 0 && i < w->model.message_count; i++) {
+        struct message *m = &w->model.messages[i];
+
+        if (m->acked == 0 || m->is_stored || m->is_purged)
+            continue;
+        m->is_purged = 1;
+        /* The cursor can pass a held message before its first send. */
+        int64_t age_us =
+            w->now_us - (m->was_held ? m->put_us : m->published_us);
+        if (age_us + 1000 >= keep_us)
+            count_event(w, PURGED_BY_AGE);
+        else if (!may_yield && m->boot == w->boot)
+            violation(w, "K1_kept_for_keep_s",
+                "m%d is purged after %" PRId64 " us", i, age_us);
     }
 }
 
@@ -417,6 +442,7 @@ void check_step(struct world *w)
     S3_no_false_mark(w);
     A2_nothing_gives_way_in_vain(w);
     S4_no_loss(w);
+    K1_kept_for_keep_s(w);
     S9_released_stays_released(w);
     S11_one_effect(w);
     S12_bounds(w);
@@ -433,5 +459,6 @@ void check_final(struct world *w)
     check_step(w);
     S7_first_deliveries_ascend(w);
     R1_consumer_has_all(w);
+    C2_all_are_answered(w);
     S14_verified(w);
 }

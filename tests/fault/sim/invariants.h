@@ -81,6 +81,18 @@ void S15_accounting(struct world *w);
  * operator dropped, although the broker loses some after their PUBACK. */
 void R1_consumer_has_all(struct world *w);
 
+/* ---- keep_s and crashing handlers ---- */
+
+/* Checks that a delivered message stays in the log for keep_s. */
+void K1_kept_for_keep_s(struct world *w);
+/* Checks that a handler is not called after two recorded crashes in a row, unless
+ * max_attempts is set or the consumer has a slow part. */
+void C1_no_third_crash(struct world *w, int command, unsigned attempt);
+/* Notes whether the command's row records a crash. Checks that crashes end a
+ * command before its last attempt only in the case above. */
+void C1_dead_of_two_crashes(
+    struct world *w, int command, unsigned attempts, const char *error);
+
 /* ---- rules for a wrong ACL ---- */
 
 /* Checks that a wrong ACL has not killed the message `m`, which has just become

@@ -105,7 +105,12 @@
     X(DENIED_AS_INVALID, "the ACL denied a packet with reason code 0x90") \
     X(DENIED_SILENTLY, "the ACL denied a packet by closing the connection") \
     X(GAVE_WAY, "a held message was dropped beyond its share of the disk") \
-    X(RESTORED, "the back end lost a message that it had committed")
+    X(RESTORED, "the back end lost a message that it had committed") \
+    X(REPORTED, "a health report was sent") \
+    X(PURGED_BY_AGE, "a delivered message was purged after keep_s") \
+    X(REPLY_KEPT, "a reply was seen waiting for room") \
+    X(REPLIED_DEAD, "a dead command was answered") \
+    X(DEAD_OF_CRASHES, "a command was seen dead after two crashes")
 
 enum sim_event {
 #define SIM_EVENT_FAULT(name, rate, text) name,

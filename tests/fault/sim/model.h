@@ -16,7 +16,7 @@
 struct world;
 
 enum { MODEL_TXNS = 2048, MODEL_MESSAGES = 2048, MODEL_COMMANDS = 128 };
-enum { LANES = 4 };
+enum { LANES = 4, MODEL_ATTEMPTS = 12 };
 
 enum outcome {
     OPEN,    /* the transaction has not ended */
@@ -37,6 +37,8 @@ struct txn {
      * messages are included. */
     int first, count;
     int command; /* the command that it handles, or -1 */
+    /* If Postbag itself has put a reply in it, that row's seq. See replies.h. */
+    int64_t reply_seq;
 };
 
 struct message {
@@ -46,7 +48,8 @@ struct message {
     /* A reply to a command. Unlike other messages, it may be put more than once,
      * with a new seq each time. */
     int is_reply;
-    int64_t seq; /* 0 until its row has been read from the outbox */
+    int is_result; /* The reply comes from postbag_reply_text. */
+    int64_t seq;   /* 0 until its row has been read from the outbox */
     /* `key` and `coalesce` are 0 if the message has none. */
     int lane, key, coalesce;
     int64_t ttl_ms, put_us;
@@ -56,6 +59,7 @@ struct message {
 
     /* What the broker has seen of the message and done with it: */
     unsigned published, acked, refused;
+    int64_t published_us; /* the time of the first arrival */
     /* The broker refuses every attempt, until the episode's faults end. */
     int is_refused_permanently;
     int is_poison;
@@ -103,6 +107,7 @@ struct message {
     /* The message is held without a retry time, because its topic is refused. */
     int is_parked;
     int is_stored; /* it was in the log at the last read */
+    int is_purged; /* K1_kept_for_keep_s has seen it leave the log. */
 };
 
 struct command {
@@ -113,6 +118,8 @@ struct command {
     int64_t effects, arrival;
     int is_rejected; /* rejected by a handler */
     int is_discarded;
+    /* For each attempt, from 1, whether the inbox has recorded it as a crash. */
+    char has_crashed[MODEL_ATTEMPTS + 1];
 };
 
 struct model {

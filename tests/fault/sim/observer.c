@@ -7,6 +7,7 @@
 
 #include "invariants.h"
 #include "memdisk.h"
+#include "replies.h"
 #include "world.h"
 
 static const char *const sql[QUERY_COUNT] = {
@@ -23,7 +24,7 @@ static const char *const sql[QUERY_COUNT] = {
         " FROM outbox_held WHERE dest = 'main' ORDER BY seq",
     [QUERY_LOST] = "SELECT reason, sum(n) FROM outbox_lost"
                    " WHERE dest = 'main' GROUP BY reason ORDER BY reason",
-    [QUERY_INBOX] = "SELECT id, state, arrival, error FROM inbox",
+    [QUERY_INBOX] = "SELECT id, state, arrival, error, attempts FROM inbox",
     [QUERY_EFFECTS] = "SELECT command, times FROM effects",
     [QUERY_STORY] = "SELECT txn FROM story ORDER BY txn",
     [QUERY_LOG] = "SELECT seq, id, priority FROM outbox ORDER BY seq",
@@ -247,6 +248,8 @@ static void read_inbox(struct world *w)
         c->is_dead = strcmp(text(s, 1), "dead") == 0;
         c->arrival = number(s, 2);
         c->is_discarded = c->is_done && text(s, 3)[0] != '\0';
+        C1_dead_of_two_crashes(
+            w, (int)(c - b->commands), (unsigned)number(s, 4), text(s, 3));
         w->seen.inbox_open += !c->is_done && !c->is_dead;
         w->seen.inbox_done += c->is_done;
         w->seen.inbox_dead += c->is_dead;
@@ -328,6 +331,7 @@ void observer_refresh(struct world *w, int is_full)
     l->version = version;
     (void)sqlite3_exec(l->db, "BEGIN", NULL, NULL, NULL);
     read_story(w);
+    replies_read(w);
     S1_S2_transactions(w);
     if (is_full)
         forget_the_undone(w);

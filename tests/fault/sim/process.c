@@ -211,6 +211,16 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
         line->text);
 }
 
+static int set_consumer_options(struct process *p)
+{
+    static const char *const names[CONSUMERS] = {"fast", "slow", "pull"};
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < CONSUMERS && err == POSTBAG_OK; i++)
+        err = postbag_on_options(p->bag, names[i], &p->world->p.consumer);
+    return err;
+}
+
 static int open_bag(struct process *p)
 {
     struct postbag_config c = p->world->p.config;
@@ -234,6 +244,8 @@ static int open_bag(struct process *p)
             p->bag, "slow", "cmd/slow", slow_part, on_command, p);
     if (err == POSTBAG_OK)
         err = postbag_on(p->bag, "pull", "cmd/pull", NULL, NULL);
+    if (err == POSTBAG_OK && p->world->p.consumer.struct_size != 0)
+        err = set_consumer_options(p);
     return err;
 }
 

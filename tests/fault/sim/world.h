@@ -20,6 +20,7 @@
 #include "marks.h"
 #include "model.h"
 #include "observer.h"
+#include "postbag/inbox.h"
 #include "process.h"
 #include "rng.h"
 
@@ -69,7 +70,15 @@ struct params {
     /* A function that corrupts the results just before the final check, or NULL. A
      * control uses it to prove that the check can fail. */
     void (*falsify)(struct world *w);
+    /* If set, each command is answered with postbag_reply_text or by reply_dead. */
+    int answers_all;
+    /* Every fifth command crashes its handler in this many of 1000 attempts. */
+    unsigned crashes;
+    /* If set, keep_s passes at the end, and the log must then be purged. */
+    int outlives_keep_s;
     struct postbag_config config;
+    /* The options of every consumer, unless struct_size is 0. */
+    struct postbag_consumer_options consumer;
 };
 
 /* A lock file of the port. */
