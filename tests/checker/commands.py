@@ -108,10 +108,6 @@ class CommandWorld(SuiteWorld):
         plain = CONSUMERS[0]._replace(
             max_attempts=self.plan.options.get("max_attempts"))
         self.consumers = (plain, *CONSUMERS[1:])
-        if "consumer.max_attempts" not in self.devices[0].known_options():
-            # This release lacks max_attempts per consumer, and is too old for
-            # the Python client.  Keep only the consumers "plain" and "script".
-            self.consumers = (plain, CONSUMERS[3])
         self.db.execute("CREATE TABLE effect(id)")
         settings = {**super()._sections(), "reply_topics": "gw/reply/#"}
         for name, runner, max_attempts in self.consumers:
@@ -186,10 +182,9 @@ class CommandWorld(SuiteWorld):
                                                  min(len(self.sent), 5)))
 
     def kill_puller(self, _, runner):
-        if runner in self.pullers:
-            self._end_puller(runner)
-            self.kills_of[runner].append(time.time())
-            self._start_puller(runner)
+        self._end_puller(runner)
+        self.kills_of[runner].append(time.time())
+        self._start_puller(runner)
 
     # The traffic of progress.py
 
