@@ -31,18 +31,28 @@ void C1_no_third_crash(struct world *w, int command, unsigned attempt)
             w, "C1_no_third_crash", "c%d gets attempt %u", command, attempt);
 }
 
+static void note_attempt(struct command *c, unsigned attempt, const char *error)
+{
+    int is_second = strstr(error, "twice in a row") != NULL;
+
+    /* A storage error takes an attempt back, and the count starts afresh. */
+    if (attempt != 0 && attempt == c->second_crash && !is_second)
+        c->has_crashed[attempt - 1] = 0;
+    c->has_crashed[attempt] = strstr(error, CRASHED) != NULL;
+    c->second_crash = is_second ? attempt : 0;
+}
+
 void C1_dead_of_two_crashes(
     struct world *w, int command, unsigned attempts, const char *error)
 {
     struct command *c = &w->model.commands[command];
     uint32_t most = w->p.config.max_attempts;
-    int names_crash = strncmp(error, CRASHED, strlen(CRASHED)) == 0;
 
     if (c->is_done || attempts >= (most != 0 ? most : DEFAULT_ATTEMPTS))
         return;
     if (!c->is_dead) {
-        c->has_crashed[attempts] = (char)names_crash;
-    } else if (names_crash) {
+        note_attempt(c, attempts, error);
+    } else if (strstr(error, CRASHED) != NULL) {
         count_event(w, DEAD_OF_CRASHES);
         if (!has_crash_limit(w, c) || !is_second_crash(c, attempts))
             violation(w, "C1_dead_of_two_crashes",

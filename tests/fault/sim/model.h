@@ -119,7 +119,9 @@ struct command {
     int is_rejected; /* rejected by a handler */
     int is_discarded;
     /* For each attempt, from 1, whether the inbox has recorded it as a crash. */
-    char has_crashed[MODEL_ATTEMPTS + 1];
+    int has_crashed[MODEL_ATTEMPTS + 1];
+    /* The attempt that the row last named as a second crash, or 0. */
+    unsigned second_crash;
 };
 
 struct model {
