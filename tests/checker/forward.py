@@ -46,7 +46,8 @@ class ForwardPlan(SuitePlan):
         self.state_keys = {}
         if "state_topic" in self.features:
             self.state_keys[LOCAL] = "state_topic"
-        if self.seed % 5 in (1, 2):
+        # The health_topic of setup's file takes the only last will.
+        if self.seed % 5 in (1, 2) and not self.from_setup:
             self.state_keys[REMOTE] = "remote_state_topic"
 
     def _section(self, name):
