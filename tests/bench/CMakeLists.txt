@@ -11,10 +11,10 @@ target_link_libraries(bench_work PRIVATE postbag_cli_parts
 target_link_options(bench_work PRIVATE
   LINKER:--wrap=sqlite3_libversion_number)
 
-# sdcard/run links this program itself, with the build that it measures.  Here it
-# is only compiled, so that the project's warnings apply.
-add_library(bench_sdcard_firmware OBJECT sdcard/firmware.c)
-target_link_libraries(bench_sdcard_firmware PRIVATE postbag::paho postbag_build)
+# The scripts link these programs with the build that they measure.  Here they
+# are only compiled, so that the project's warnings apply.
+add_library(bench_firmware OBJECT sdcard/firmware.c firmware/readings.c)
+target_link_libraries(bench_firmware PRIVATE postbag::paho postbag_build)
 
 # Costs at N and 10 N rows.  They are counted, not timed, so they are tests.
 if(TARGET postbag_unit_support)

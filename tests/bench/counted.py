@@ -5,6 +5,7 @@ import re
 import statistics
 import time
 
+import recommended
 import rig
 import sizes
 import timed
@@ -138,6 +139,12 @@ def hot_paths(lab):
     for name in ("put", "commit", "step"):
         yield Row(f"instructions of postbag_{name}, one put each",
                   put[f"postbag_{name}"] / 512)
+    with lab.empty() as folder:
+        limited = instructions(lab, folder, commits=512, **OFFLINE,
+                               **recommended.storage_words())["postbag_put"]
+    yield Row("instructions of postbag_put, with setup's limits and pages",
+              limited / 512,
+              f"{limited / put['postbag_put']:.1f} times those without")
     with lab.backlog(4000) as folder:
         drain = instructions(lab, folder, system="stepped", acks=4000)
     for name, parts in (("fetch and send", ("dispatch_step",)),

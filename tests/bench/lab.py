@@ -85,9 +85,9 @@ def build():
 
 
 class Lab(contextlib.ExitStack):
-    def __init__(self, is_quick):
+    def __init__(self, is_quick, old_build=None):
         super().__init__()
-        self.is_quick = is_quick
+        self.is_quick, self.old_build = is_quick, old_build
         build()
         self.folder = self.enter_context(tempfile.TemporaryDirectory(dir=BUILD))
         self.broker = Broker(self.folder)

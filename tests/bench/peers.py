@@ -12,6 +12,7 @@ import shutil
 import types
 
 import links
+import recommended
 import rig
 from lab import BUILD, Broker, Table
 from targets import ROOT, run
@@ -28,6 +29,11 @@ TEXTBOOK = "textbook outbox"
 
 def plainly(system):
     return lambda lab, folder: contextlib.nullcontext({"system": system})
+
+
+@contextlib.contextmanager
+def after_setup(_lab, _folder):
+    yield {"system": "postbag", **recommended.storage_words()}
 
 
 @contextlib.contextmanager
@@ -68,6 +74,7 @@ STORES = (("Paho, file persistence", paho), ("mosquitto bridge", bridge),
           ("MQTT.js, level store", mqtt_js))
 PEERS = (
     ("Postbag", ATOMIC, plainly("postbag")),
+    ("Postbag, setup's limits and pages", ATOMIC, after_setup),
     (TEXTBOOK, ATOMIC, plainly("textbook")),
     ("INSERT, publish, wait, UPDATE", ATOMIC, plainly("habit")),
     *((f"{name}, made to sync", APART, functools.partial(peer, syncs=True))
@@ -79,7 +86,7 @@ PEERS = (
 def live(lab, folder, **words):
     # For all alike: a WAL that has its size.
     lab.work(folder, system="paho", relay=0, puts=0, commits=1000,
-             synchronous="OFF")
+             synchronous="OFF", page=words.get("page", 4096))
     return lab.steady(folder, lab.size(1024, 256), **words)
 
 
@@ -119,8 +126,8 @@ def slow_link(lab, peer):
 def table(lab):
     """The outboxes are close to each other, and get more rounds."""
     ours, *others = (functools.partial(rate, lab, peer) for _, _, peer in PEERS)
-    rates = lab.by_turns(ours, *others[:2], rounds=15) \
-        + lab.by_turns(ours, *others[2:], rounds=lab.size(3, 1))[1:]
+    rates = lab.by_turns(ours, *others[:3], rounds=15) \
+        + lab.by_turns(ours, *others[3:], rounds=lab.size(3, 1))[1:]
     return Table(
         "Peers", ("system", "at a power cut it", "messages/s", "/ Postbag",
                   "device bytes a message",
@@ -157,7 +164,7 @@ def plot(lines):
         y += 30
         for line in (line for line in lines if line[1] == durability):
             text(20, y + 13, line[0] + " *" * (line[0] == TEXTBOOK))
-            bars(line, "#1f6feb" if line is lines[0] else colour)
+            bars(line, "#1f6feb" if line[0].startswith("Postbag") else colour)
             y += 24
         y += 6
     text(8, y + 12, "Back to back, each with one state change and 256 bytes. "

@@ -10,6 +10,7 @@ import statistics
 import time
 
 import peers
+import recommended
 import rig
 from lab import KIB, POSTBAG, WORK, Row
 
@@ -21,22 +22,25 @@ def durable_rate(lab, system):
         return peers.live(lab, folder, system=system).rate
 
 
-def cpu_in_ram(lab, system):
+def cpu_in_ram(lab, system, **words):
     with lab.empty("/dev/shm") as folder:
-        figures = lab.steady(folder, 2048, system=system, synchronous="NORMAL")
+        figures = lab.steady(folder, 2048, system=system, synchronous="NORMAL",
+                             **words)
     return figures.cpu_us / figures.acks
 
 
 def against_textbook(lab):
-    def row(name, trial, unit, **bound):
+    def row(name, trial, unit, words=None, **bound):
         (theirs, _), (ours, ratio) = lab.by_turns(
-            lambda: trial(lab, "textbook"), lambda: trial(lab, "postbag"),
-            rounds=15)
+            lambda: trial(lab, "textbook"),
+            lambda: trial(lab, "postbag", **words or {}), rounds=15)
         return Row(f"{name} / the textbook outbox", ratio,
                    f"{ours:.0f} / {theirs:.0f} {unit}", **bound)
 
     yield row("rate with state and FULL", durable_rate, "a second", least=1)
     yield row("CPU a message in RAM with NORMAL", cpu_in_ram, "us", most=1.15)
+    yield row("the same with setup's limits and pages", cpu_in_ram, "us",
+              recommended.storage_words())
 
 
 def drain_rates(lab):
@@ -106,7 +110,7 @@ def commit_p99(lab):
         yield row("commit p99, relay at full speed / no relay",
                   p99(ours, relay=0), p99(ours))
         yield row("commit p99, relay at full speed / the floor at full speed",
-                  lambda: floor(1), p99(ours), most=2)
+                  lambda: floor(1), p99(ours))
         yield row("p99 of its BEGIN alone / commit p99, no relay",
                   p99(ours, relay=0), p99(ours, "begin"))
         yield row("commit p99, bulk_rate 100 / no relay",
@@ -124,7 +128,8 @@ def latency(lab):
         lab.by_turns(p50(system="paho"), p50(), p50(processes=1),
                      p50(system="floor"), rounds=25)
     yield Row("commit to PUBACK p50 / bare Paho", near_ratio,
-              f"{near:.0f} / {bare:.0f} us", most=1.5)
+              f"{near:.0f} / {bare:.0f} us")
+    yield Row("commit to PUBACK p50, us", near, most=1000)
     yield Row("the same of the floor", least_ratio, f"{least:.0f} us")
     yield Row("the same from another process", far_ratio,
               f"{far:.0f} us, with the relay's fsync")

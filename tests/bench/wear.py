@@ -1,31 +1,96 @@
 # SPDX-License-Identifier: MIT
-"""Measures the bytes written to the device for one message every 10 s, on ext4
-with a journal.
+"""Measures the bytes written to the device for a message every 10 s and every
+minute, on ext4 with a journal.
 
 The benchmark really waits between messages, because ext4 commits its journal
 on a timer. Each case has its own loop device, and all cases run in parallel.
+A program that calls sync(2) meanwhile adds to the figures.
 """
-import concurrent.futures
 import contextlib
 import ctypes
+import dataclasses
 import functools
+import itertools
 import pathlib
-import re
-import sqlite3
-import sys
+import struct
+import subprocess
 import tempfile
 import time
 
+import recommended
 import rig
 from flash import together
-from lab import POSTBAG, WARM, Broker, Row
+from lab import BUILD, Broker, Row
+from sdcard.programs import Programs
 from targets import ROOT, run
 
-PAUSE_S = 10
-# Linux's default writeback interval. The benchmark forces a writeback at this
-# interval, because the host may be configured with a longer one.
-WRITEBACK_S = 30
-PER_WRITEBACK = WRITEBACK_S // PAUSE_S
+PERIODS_S = (10, 60)
+MOUNTS = ("noatime", "noatime,lazytime")
+# By default, Linux writes a file back 30 to 35 s after its first change. The
+# benchmark does that itself, because the host may be set to wait longer.
+WRITEBACK_S = 32.5
+POLL_S = 1
+# The start is not measured. Its writes reach the device within this time.
+SETTLE_S = 120
+FULL_S, QUICK_S = recommended.PURGE_S, 300
+PATIENCE_S = 600
+READING = "UPDATE state SET readings = readings + 1; SELECT 'committed';"
+
+
+@dataclasses.dataclass(frozen=True)
+class Settings:
+    name: str
+    flags: tuple = ()  # of `postbag setup`; None means the library's defaults
+    changes: str = ""  # replace lines of the file from `setup`
+    is_aged: bool = False
+    alone: "Settings" = None  # the same storage without a message or a relay
+
+    @property
+    def is_padded(self):
+        return "sector_padding = 1" in self.changes
+
+    def prepare(self, postbag, url, name, db):
+        """Creates the database, and returns the configuration."""
+        if self.is_padded:
+            run(postbag, "init", db, "--sector-padding")
+        if self.flags is None:
+            run(postbag, "init", db)
+            config = recommended.parse(
+                f"[postbag]\ndb = {db}\nsource = /gateways/{name}\n"
+                f"[mqtt]\nuri = {url}\nclient_id = {name}\n")
+        else:
+            config = recommended.setup(postbag, url, name, db, *self.flags)
+        config.read_string(self.changes)
+        run("sqlite3", db, "CREATE TABLE state AS SELECT 1000000 AS readings")
+        return config
+
+    def extend_wal(self, db):
+        """Gives the WAL its usual size, so that commits overwrite it in place.
+        SQLite takes zeros for an empty WAL. A relay runs a checkpoint after
+        about 250 frames, and SQLite alone after 1000."""
+        frames = 270 if self.alone else 1000
+        pathlib.Path(f"{db}-wal").write_bytes(bytes(frames * (24 + 4096)))
+
+    def program(self, firmware, db, ini):
+        """Returns a command that commits for each READING on its input."""
+        if self.alone:
+            return [firmware, ini]
+        return ["sqlite3", "-bail", "-cmd", "PRAGMA synchronous = FULL",
+                f"file:{db}?psow={int(not self.is_padded)}"]
+
+
+PI = pathlib.Path(ROOT, "boards/raspberrypi/board.conf").read_text()
+ALONE = Settings("state alone")
+SETUP = Settings("setup", alone=ALONE)
+AGED = Settings("setup --remote, aged", ("--remote",), "", True, ALONE)
+DEFAULTS = Settings("defaults", None, alone=Settings("state, defaults", None))
+SETTINGS = (
+    DEFAULTS, SETUP,
+    Settings("setup, ack_delay_ms = 60s", (), "[postbag]\nack_delay_ms = 60s",
+             alone=ALONE),
+    Settings("setup --remote, new", ("--remote",), alone=ALONE), AGED,
+    Settings("setup --remote, aged, Raspberry Pi", ("--remote",), PI, True,
+             Settings("state, padded", (), PI)))
 
 
 def write_back(path):
@@ -51,120 +116,147 @@ def written(folder, stat):
     return 512 * int(stat.read_text().split()[6])
 
 
-def by_default(lab, db, ini):
-    run(POSTBAG, "init", db)
-    ini.write_text(f"[postbag]\ndb = {db}\n"
-                   f"[mqtt]\nuri = {lab.broker.uri()}\n"
-                   f"client_id = {ini.parent.name}\n")
+class Build:
+    """The command and the firmware of one build folder."""
+
+    def __init__(self, lab, folder):
+        programs = Programs(folder, tempfile.mkdtemp(dir=lab.folder))
+        self.postbag = programs.postbag
+        self.firmware = programs.link(
+            f"{ROOT}/tests/bench/firmware/readings.c")
 
 
-def by_setup(lab, db, ini):
-    run(POSTBAG, "setup", lab.broker.uri(), "--offline", "--db", db,
-        "--config", ini, "--name", ini.parent.name)
+def builds_of(lab):
+    return {name: Build(lab, folder) for name, folder
+            in (("this", BUILD), ("old", lab.old_build)) if folder}
 
 
-def with_remote(lab, db, ini):
-    """Uses the name in bench_work's topic, and starts a back end. Its own
-    broker keeps the other cases' messages from that back end."""
-    broker = Broker(ini.parent)
+def start_server(lab):
+    """Starts a broker with the back end, and returns the broker."""
+    home = tempfile.mkdtemp(dir=lab.folder)
+    broker = Broker(home)
     lab.callback(broker.clean_up)
+    url = f"mqtt://127.0.0.1:{broker.port}"
     worker = rig.Process(
-        ini.parent, "worker",
-        [sys.executable, "-B", "-m", "postbag_backend", "run",
-         f"mqtt://127.0.0.1:{broker.port}"],
-        env={"PYTHONPATH": f"{ROOT}/port/backend"}, cwd=ini.parent)
+        home, "worker",
+        ["/usr/bin/python3", "-B", "-m", "postbag_backend", "run", url],
+        env={"PYTHONPATH": f"{ROOT}/port/backend"}, cwd=home)
     lab.callback(worker.clean_up)
-    run(POSTBAG, "setup", broker.uri(), "--offline", "--remote", "--db", db,
-        "--config", ini, "--name", "gw1")
+    return broker
 
 
-def with_late_cursor(lab, db, ini):
-    by_setup(lab, db, ini)
-    ini.write_text(re.sub("(?m)^ack_delay_ms .*", "ack_delay_ms = 60s",
-                          ini.read_text()))
+class Gateway:
+    """One case, with a device of its own."""
+    numbers = itertools.count(10)
+
+    def __init__(self, lab, url, build, settings, period_s, mount):
+        self.build, self.settings, self.period_s = build, settings, period_s
+        self.name = f"g{next(self.numbers)}"
+        self.home = tempfile.mkdtemp(dir=lab.folder)
+        self.folder, self.counters = lab.mount(mount, "256M")
+        self.db, self.ini = f"{self.folder}/db", f"{self.home}/gateway.ini"
+        self.readings = self.seen_commits = 0
+        self.writeback_at = None
+        config = settings.prepare(build.postbag, url, self.name, self.db)
+        recommended.write_config(self.ini, config, run_dir=self.home)
+        if settings.is_aged:
+            recommended.age(self.db, config, period_s)
+        settings.extend_wal(self.db)
+        self.writer = rig.Process(self.home, "writer", self.program(),
+                                  stdin=subprocess.PIPE, bufsize=0)
+        lab.callback(self.writer.clean_up)
+
+    def program(self):
+        return self.settings.program(self.build.firmware, self.db, self.ini)
+
+    def sql(self, text):
+        """Runs in another process, because closing a file in write_back would
+        release this one's locks."""
+        return run("sqlite3", "-cmd", ".timeout 60000", self.db, text).strip()
+
+    def commit(self):
+        self.writer.popen.stdin.write(f"{READING}\n".encode())
+        self.readings += 1
+        self.writer.wait_out("committed", self.readings, PATIENCE_S)
+
+    def commits(self):
+        """Returns SQLite's count of the commits of all connections."""
+        with open(f"{self.db}-shm", "rb", buffering=0) as file:
+            return struct.unpack("8xI", file.read(12))[0]
+
+    def wait_until(self, end):
+        """Meanwhile does the work of the kernel's flusher."""
+        while (now := time.monotonic()) < end:
+            before, self.seen_commits = self.seen_commits, self.commits()
+            if self.writeback_at is None and before != self.seen_commits:
+                self.writeback_at = now + WRITEBACK_S
+            if self.writeback_at is not None and now >= self.writeback_at:
+                self.writeback_at = None
+                written(self.folder, self.counters["device"])
+            time.sleep(min(POLL_S, end - now))
+
+    def take_readings(self, seconds):
+        """Returns the totals of readings, device bytes and commits."""
+        begun = time.monotonic()
+        for at in itertools.islice(recommended.reading_times(self.period_s),
+                                   seconds // self.period_s):
+            self.commit()
+            self.wait_until(begun + at)
+        return (self.readings, written(self.folder, self.counters["device"]),
+                self.commits())
+
+    def wait_for_delivery(self):
+        progress = "confirmed FROM outbox_receipt" if self.settings.flags \
+            else "acked FROM outbox_cursor"
+        rig.wait_for(
+            lambda: self.sql("SELECT (SELECT max(seq) FROM outbox) ="
+                             f" {progress} WHERE lane = 0") == "1",
+            f"{self.settings.name} delivers all", PATIENCE_S, interval=10)
+
+    def measure(self, seconds):
+        """Returns the device bytes and the commits per reading."""
+        oldest = "SELECT min(seq) FROM outbox"
+        before, kept = self.take_readings(SETTLE_S), self.sql(oldest)
+        after = self.take_readings(seconds)
+        if self.settings.is_aged and seconds >= FULL_S:
+            assert self.sql(oldest) != kept, "the run includes no purge"
+        if self.settings.alone:
+            self.wait_for_delivery()
+        readings, size, commits = (b - a for a, b in zip(before, after))
+        return size / readings, commits / readings
 
 
-@contextlib.contextmanager
-def relay(lab, folder, configure):
-    """Runs a relay.  At the end, it must have delivered all messages."""
-    home = pathlib.Path(tempfile.mkdtemp(dir=lab.folder))
-    ini = home / "relay.ini"
-    configure(lab, f"{folder}/db", ini)
-    ini.write_text(ini.read_text().replace(
-        "[postbag]\n", f"[postbag]\nrun_dir = {home}\n"))
-    process = rig.Process(home, "relay", [POSTBAG, "relay", "--config", ini])
-
-    def is_delivered():
-        with contextlib.closing(sqlite3.connect(f"{folder}/db")) as db:
-            return db.execute(
-                "SELECT 1 FROM outbox_cursor WHERE lane = 0 AND acked >="
-                " (SELECT max(seq) FROM outbox WHERE priority = 0)").fetchall()
-    try:
-        process.wait_err("connected")
-        yield
-        rig.wait_for(is_delivered, "all is delivered", seconds=120)
-    finally:
-        process.clean_up()
+def cases(builds):
+    """Yields (build's name, settings, period, mount options)."""
+    baselines = dict.fromkeys(settings.alone for settings in SETTINGS)
+    yield from itertools.product(["this"], baselines, PERIODS_S, MOUNTS)
+    yield from itertools.product(builds, SETTINGS, PERIODS_S, MOUNTS)
 
 
-def per_message(lab, device, configure=None, **words):
-    """Returns the bytes written to the block device per commit.
-
-    `configure` is a function that writes the relay's configuration. If it is
-    None, this measures the baseline: commits without a message, and no
-    relay."""
-    folder, counters = device
-    if folder is None:
-        return None
-    # Measure for 25 writeback periods in a full run, and 6 in a quick one.
-    # The 75 messages of a full run fill the WAL, so that run includes a
-    # checkpoint.
-    periods = lab.size(25, 6)
-    commit = functools.partial(lab.work, folder, relay=0,
-                               puts=int(bool(configure)), **words)
-    with contextlib.ExitStack() as stack:
-        if configure:
-            stack.enter_context(relay(lab, folder, configure))
-        # Warm up, so that the database and the WAL reach their usual size.
-        commit(commits=WARM, pause_us=5000)
-        pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
-        writer = pool.submit(commit, commits=(periods + 3) * PER_WRITEBACK,
-                             pause_us=PAUSE_S * 1000000)
-        begun, totals = time.monotonic() + PAUSE_S / 4, []
-        for period in range(1, periods + 3):
-            time.sleep(max(begun + period * WRITEBACK_S - time.monotonic(), 0))
-            totals.append(written(folder, counters["device"]))
-        writer.result()
-    # The first two periods are left out, because they include the warm-up.
-    return (totals[-1] - totals[1]) / (periods * PER_WRITEBACK)
+def report(figures):
+    """`figures` maps each case to the result of Gateway.measure."""
+    for period_s, mount, settings in itertools.product(PERIODS_S, MOUNTS,
+                                                       SETTINGS):
+        size, commits = figures["this", settings, period_s, mount]
+        alone, _ = figures["this", settings.alone, period_s, mount]
+        beside = f"{commits:.2f} commits; the state alone: {alone:.0f} B"
+        if old := figures.get(("old", settings, period_s, mount)):
+            beside += f"; {size / old[0]:.2f} of the old {old[0]:.0f} B"
+        yield Row(f"device bytes every {period_s} s, {mount}, {settings.name}",
+                  size, beside)
+    setup, alone, defaults = (figures["this", settings, 10, "noatime"][0]
+                              for settings in (SETUP, ALONE, DEFAULTS))
+    yield Row("every 10 s: setup / the state alone", setup / alone, most=1.45)
+    yield Row("every 10 s: setup / defaults", setup / defaults)
 
 
 def rows(lab):
-    def case(options, *configure, **words):
-        return functools.partial(per_message, lab, lab.mount(options, "128M"),
-                                 *configure, **words)
-
-    def row(name, both, **bound):
-        total, alone = both
-        return Row(name, total, alone and f"the state alone: {alone:.0f} B",
-                   **bound)
-
-    tuned, remote, lazy_remote, *figures = together(
-        case("noatime,lazytime", with_late_cursor),
-        case("noatime", with_remote, page=1024),
-        case("noatime,lazytime", with_remote, page=1024),
-        *(case(options, *configure, page=page)
-          for options in ("noatime", "noatime,lazytime")
-          for how, page in ((by_default, 4096), (by_setup, 1024))
-          for configure in ([how], [])))
-    default, setup, lazy, lazy_setup = zip(figures[::2], figures[1::2])
-    yield row("device bytes, a message every 10 s, defaults", default)
-    yield row("the same after setup", setup)
-    yield Row("after setup / defaults", tuned and setup[0] / default[0],
-              most=0.75)
-    yield row("with lazytime, defaults", lazy)
-    yield row("with lazytime, after setup", lazy_setup)
-    yield Row("the same with ack_delay_ms 60 s", tuned, most=13000,
-              held_by="the writeback of the -shm file")
-    yield Row("after setup --remote", remote)
-    yield Row("with lazytime, after setup --remote", lazy_remote)
+    if lab.device[0] is None:
+        return [Row("device bytes for rare messages", None)]
+    url = start_server(lab).uri()
+    builds = builds_of(lab)
+    gateways = {case: Gateway(lab, url, builds[case[0]], *case[1:])
+                for case in cases(builds)}
+    return report(dict(zip(gateways, together(*(
+        functools.partial(gateway.measure, lab.size(FULL_S, QUICK_S))
+        for gateway in gateways.values())))))

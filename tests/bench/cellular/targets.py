@@ -79,7 +79,11 @@ def bounds(results):
         yield f"{who}: MB", r["mb"], bridge["mb"] / share
         yield f"{who}: delay", r["late_s"], 900
         yield f"{who}: command", 1, r["answered"]
-    yield "reconnect", results[reconnect("default")]["again"], 9000
+    yield (
+        "reconnect",
+        results[reconnect("default")]["again"],
+        results[reconnect("bridge")]["again"],
+    )
 
 
 def misses(results):

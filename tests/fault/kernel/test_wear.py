@@ -17,6 +17,7 @@ TRACING = "/sys/kernel/tracing"
 class CountedUbifs(media.Medium):
     """UBIFS with a count of the bytes written. A kprobe reports the length of
     each write to the flash."""
+    nandsim = f"{media.NANDSIM}256,256"
 
     def __init__(self, name, folder, dice, number):
         super().__init__(name, folder, dice)
@@ -26,7 +27,7 @@ class CountedUbifs(media.Medium):
     def format(self, guest):
         guest.run(f"""
             if [ ! -e /dev/mtd0 ]; then
-                {media.NANDSIM}256,256; {media.UBIFS_MODULES}
+                {self.nandsim}; {media.UBIFS_MODULES}
                 mount -t tracefs none {TRACING}
                 echo 'p:w ubi_io_write ubi=%di len=%r8:s32' \\
                     >{TRACING}/kprobe_events
