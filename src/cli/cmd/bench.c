@@ -298,10 +298,15 @@ static void print_table(const struct bench *b)
         "bytes to the device", b->alone.device_bytes, b->both.device_bytes, 1);
     print_line(
         "terabytes a year", b->alone.year_bytes, b->both.year_bytes, 1e12);
-    (void)puts("\nTo get the lifetime in years, divide the data sheet's TBW "
-               "for small random\n"
-               "writes by the last line. Device bytes include other programs' "
-               "writes.");
+    (void)puts(
+        "\nTo get the lifetime in years, divide the data sheet's TBW "
+        "for small random\n"
+        "writes by the last line. Device bytes include other programs' "
+        "writes.\n\n"
+        "This leaves out receipts, keep_s, and the file system's writes in\n"
+        "real pauses. Rare messages can cost several times as much; see\n"
+        "docs/benchmarks.md. For the settings of postbag setup, add\n"
+        "--page-size 1024 --ack-delay 10000.");
 }
 
 static int remove_one(

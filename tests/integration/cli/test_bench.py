@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 """postbag bench.  In RAM, but for the device's bytes: its fsyncs are many."""
 import os
+import re
 import resource
 import signal
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 import harness
 from harness import ERROR, POSTBAG, USAGE, CliTest
@@ -43,6 +45,16 @@ class Bench(CliTest):
                              (self.ram, "--single-process")):
             self.assertRegex(self.ok("bench", folder, "--count", "9", more),
                              r"terabytes a year +\d+\.\d+ +\d+\.\d+\n")
+
+    def test_bench_says_what_it_leaves_out_and_how_to_match_setup(self):
+        text = self.ok("bench", self.ram, "--count", "9")
+        self.assertRegex(text, "(?s)leaves out receipts.*real pauses")
+        ini, db = self.path("setup.ini"), self.path("setup.db")
+        self.ok("setup", "mqtt://127.0.0.1", "--offline", "--name", "gw1",
+                "--config", ini, "--db", db)
+        delay = re.search(r"ack_delay_ms = (\d+)s", Path(ini).read_text())[1]
+        page = int.from_bytes(Path(db).read_bytes()[16:18], "big")
+        self.assertIn(f"--page-size {page} --ack-delay {delay}000", text)
 
     def test_bench_names_what_is_wrong(self):
         self.refused(ERROR, "No such file", "bench", self.path("none"))
