@@ -56,6 +56,20 @@ class Bench(CliTest):
         page = int.from_bytes(Path(db).read_bytes()[16:18], "big")
         self.assertIn(f"--page-size {page} --ack-delay {delay}000", text)
 
+    def test_setup_names_the_wear_that_the_manual_has(self):
+        root = Path(__file__).parents[3]
+        table = (root / "docs/benchmarks.md").read_text("utf-8")
+        plain, aged = (
+            re.findall(r"(\d+) \(", re.search(rf"(?m)^\|.*{row}.*", table)[0])
+            for row in ("`setup`, with", "after a week"))
+        text = self.ok("setup", "mqtt://127.0.0.1", "--offline", "--remote",
+                       "--name", "gw1", "--config", self.path("setup.ini"),
+                       "--db", self.path("setup.db"))
+        self.assertEqual(re.findall(r"(\d+) kB instead of (\d+)", text),
+                         [(aged[0], plain[0]), (aged[2], plain[2])])
+        self.assertRegex((root / "README.md").read_text("utf-8"),
+                         rf"10 s writes {aged[0]} kB.*minute {aged[2]} kB")
+
     def test_bench_names_what_is_wrong(self):
         self.refused(ERROR, "No such file", "bench", self.path("none"))
         self.refused(ERROR, "/proc", "bench", "/proc")
