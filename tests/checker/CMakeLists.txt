@@ -31,5 +31,5 @@ set_tests_properties(checker_seeds checker_forward checker_commands
   PROPERTIES TIMEOUT 3000 COST 100 RUN_SERIAL ON)
 postbag_add_process_test(checker_flow ${CMAKE_CURRENT_SOURCE_DIR}/flow.py)
 # Beside other tests, its relay gets too little CPU to checkpoint in time.
-set_tests_properties(checker_flow PROPERTIES RUN_SERIAL ON)
+set_tests_properties(checker_flow PROPERTIES TIMEOUT 3000 RUN_SERIAL ON)
 postbag_label(prove checker_flow)

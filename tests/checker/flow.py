@@ -49,6 +49,9 @@ PATIENCE_S = .6
 FAIR_SHARE = 1 / 3
 # Kept messages must leave this share of the disk to other files.
 FREE_SHARE = 1 / 4
+# On a disk of this size, less can be free.  Kept messages may always have a
+# tenth, and the relay preallocates about half.
+TINY_BYTES = 3 * MIB
 QUICK = ("3,mixed,sql", "16,60000,sql,remote", "8,4000,sql,aged")
 GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
         "3,100,sql", "3,4000,cli", "3,60000,sql", "3,500000,cli",
@@ -247,7 +250,8 @@ class Flow:
             self._put_until(step / 16 / TURNOVER)
             rig.wait_for(self._is_confirmed, "the receipts", interval=.02)
         free = shutil.disk_usage(self.gateway.disk).free / self.case.disk_bytes
-        assert free >= FREE_SHARE, f"kept messages leave {free:.0%} free"
+        if self.case.disk_bytes > TINY_BYTES:
+            assert free >= FREE_SHARE, f"kept messages leave {free:.0%} free"
 
     def _is_confirmed(self):
         return not self.gateway.db.execute(
