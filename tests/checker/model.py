@@ -720,7 +720,7 @@ def unbounded_log(trails, state):
 
 def purged(view):
     return [m for m in view.known if m.seq not in view.state.stored
-            and view.is_surely_delivered(m)]
+            and not view.state.is_unsettled(m) and view.is_surely_delivered(m)]
 
 
 @rule(3, "a delivered message was purged before keep_s had passed")
