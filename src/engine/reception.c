@@ -2,12 +2,23 @@
 #include "engine/reception.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/abi.h"
 #include "base/config.h"
 #include "base/error.h"
 #include "base/utf8.h"
 #include "inbox/template.h"
+
+/* With one connection, the session keeps the filter for receipts after receipt_topic
+ * has changed or gone.  An answer that still arrives there is no lost command. */
+static int is_late_receipt(const struct postbag_frame *f)
+{
+    const char *level = strrchr(f->topic, '/');
+
+    return level != NULL && strcmp(level, "/answer") == 0 &&
+           f->response_topic == NULL;
+}
 
 /* Drops an incoming message that no consumer wants.  Some cloud services answer our
  * messages with an acceptance or a rejection.  An acceptance is dropped silently,
@@ -35,7 +46,7 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
      * are narrower than rule->filter.  Our subscription can then match more topics
      * than the consumers want.  Unwanted messages are normal in that case, so they
      * are not counted in commands_unmatched. */
-    if (rule->is_only_filter)
+    if (rule->is_only_filter || is_late_receipt(f))
         return postbag__connection_drop(
             in->connection, f, ", which no consumer wants");
     (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,

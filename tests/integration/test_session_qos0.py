@@ -63,12 +63,21 @@ class Losses(session_cases.Case):
         self.wait_effects("a")
         self.wait_live("commands_blocked", 0)
 
-    def test_message_that_matches_no_configured_filter_is_counted(self):
+    def start_with_old_filter(self):
         subprocess.run(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.link.port),
              "-i", "gateway-in", "-c", "-q", "1", "-t", "old/#", "-E"],
             check=True, timeout=rig.WAIT_S)
         self.start_subscribed(self.link, "commands=cmd/#")
+
+    def test_late_answer_on_an_old_receipt_topic_is_no_lost_command(self):
+        self.start_with_old_filter()
+        self.publish(self.link, "old/receipts/answer", '{"have":[]}')
+        self.wait_live("unsolicited", 1)
+        self.assertNotIn("commands_unmatched", self.findings())
+
+    def test_message_that_matches_no_configured_filter_is_counted(self):
+        self.start_with_old_filter()
         self.publish(self.link, "old/x", "1", "--repeat", "3")
         self.wait_live("unsolicited", 3)
         self.assertEqual(self.firmware.err().count("message on old/x"), 1)
