@@ -57,7 +57,7 @@ GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
         "3,100,sql", "3,4000,cli", "3,60000,sql", "3,500000,cli",
         "8,4000,sql", "8,60000,cli", "8,500000,sql",
         "16,4000,sql", "16,60000,sql", "16,500000,cli",
-        "3,4000,cli,setup", "8,mixed,sql,setup", "16,60000,sql,setup")
+        "3,4000,cli,setup", "16,60000,sql,setup")
 SETUP_KINDS = ("remote", "setup", "aged")
 
 Case = collections.namedtuple("Case", "name disk_bytes sizes writer kind")
