@@ -2,8 +2,9 @@
 """Situations in which pacing could delay a gateway for no gain.
 
 In each, a relay of --old-command and one of --command do the same work among
-stand-ins. They ask every 10 s, so that they meet each pause.
+stand-ins. Most ask every 10 s, so that they meet each pause.
 """
+import statistics
 import subprocess
 import time
 
@@ -136,3 +137,27 @@ class Away(Harm):
     def delivered(self, gateway):
         """To the broker, and so to its other subscribers."""
         return self.network.readings[gateway.name]
+
+
+class Sleep(Harm):
+    """the relays wake together for 12 s with new readings, and stop cleanly"""
+    DEFAULTS = Harm.DEFAULTS | {"relays": 24, "backlog": 100, "seconds": 320}
+    OPTIONS = {}
+    AWAKE_S, PERIOD_S = 12, 32
+
+    def catch_up(self):
+        self.shut_down()
+        for _ in ticks(self.args.seconds // self.PERIOD_S, self.PERIOD_S):
+            for gateway in self.gateways:
+                gateway.put("data", (time.time() + n / 100
+                                     for n in range(self.args.backlog)))
+            for gateway in self.gateways:
+                gateway.start()
+            time.sleep(self.AWAKE_S)
+            self.shut_down()
+
+    def delivered(self, gateway):
+        """The mean of all relays of this gateway's release."""
+        return statistics.mean(
+            Harm.delivered(self, each) for each in self.gateways
+            if each.command == gateway.command)

@@ -77,6 +77,15 @@ class Outage:
             self.server.stop_workers()
         if self.args.reboot:
             self.reboot()
+        if self.args.restart:
+            self.shut_down()
+            for gateway in self.gateways:
+                gateway.start()
+
+    def shut_down(self):
+        """Stops all relays cleanly, and at the same moment."""
+        with ThreadPoolExecutor(len(self.gateways)) as pool:
+            list(pool.map(lambda gateway: gateway.relay.end(), self.gateways))
 
     def reboot(self):
         for gateway in self.gateways:
