@@ -403,7 +403,10 @@ class State090(Case):
         self.assertEqual(
             self.db.value("SELECT keep_rows FROM outbox_retention"), 1000)
 
-    def test_backlog_is_still_paced(self):
+    def test_backlog_is_still_paced_after_a_power_cut(self):
+        # The release stopped cleanly.  A power cut leaves its lease behind.
+        self.db.run("UPDATE outbox_dest SET owner = randomblob(16),"
+                    " boot = randomblob(16), lease_until = 1")
         for _ in range(10):
             self.db.put("later", "gw/t")
         sent = self.subscriber(self.mosquitto, topic="gw/t")
@@ -414,6 +417,16 @@ class State090(Case):
         rig.wait_for(asked.messages, "the relay waits for a receipt")
         self.assertEqual([one.payload for one in self.all_messages(
             sent, "gw/t")], list("0123"))
+
+    def test_backlog_is_not_paced_after_a_clean_stop(self):
+        for n in range(10):
+            self.db.put(f"later {n}", "gw/t")
+        sent = self.subscriber(self.mosquitto, topic="gw/#")
+        self.relay(self.mosquitto.uri(), source="/gw", receipt_topic="gw/r",
+                   receipt_topics="gw/#")
+        sent.wait_payload("later 9")
+        self.assertEqual([one.topic for one in sent.messages()[:18]],
+                         18 * ["gw/t"])
 
     def test_repeat_of_an_oversized_command_gets_the_stored_reply(self):
         (reply_id,), = release.frozen(
