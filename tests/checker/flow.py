@@ -49,15 +49,16 @@ PATIENCE_S = .6
 FAIR_SHARE = 1 / 3
 # Kept messages must leave this share of the disk to other files.
 FREE_SHARE = 1 / 4
-# On a disk of this size, less can be free.  Kept messages may always have a
-# tenth, and the relay preallocates about half.
-TINY_BYTES = 3 * MIB
+# On a tiny disk, the WAL and the space for checkpoints can leave less.  Kept
+# messages must then stay within their least share, give or take one message.
+TINY_BYTES = 8 * MIB
+KEPT_SHARE = 1 / 10
 QUICK = ("3,mixed,sql", "16,60000,sql,remote", "8,4000,sql,aged")
 GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
         "3,100,sql", "3,4000,cli", "3,60000,sql", "3,500000,cli",
         "8,4000,sql", "8,60000,cli", "8,500000,sql",
         "16,4000,sql", "16,60000,sql", "16,500000,cli",
-        "3,4000,cli,setup", "16,60000,sql,setup")
+        "3,4000,cli,setup", "8,mixed,sql,setup", "16,60000,sql,setup")
 SETUP_KINDS = ("remote", "setup", "aged")
 
 Case = collections.namedtuple("Case", "name disk_bytes sizes writer kind")
@@ -250,8 +251,17 @@ class Flow:
             self._put_until(step / 16 / TURNOVER)
             rig.wait_for(self._is_confirmed, "the receipts", interval=.02)
         free = shutil.disk_usage(self.gateway.disk).free / self.case.disk_bytes
-        if self.case.disk_bytes > TINY_BYTES:
+        if self.case.kind == "setup" and self.case.disk_bytes <= TINY_BYTES:
+            rig.wait_for(
+                lambda: free >= FREE_SHARE or self._kept_share() <= KEPT_SHARE,
+                "kept messages yield", interval=.02)
+        else:
             assert free >= FREE_SHARE, f"kept messages leave {free:.0%} free"
+
+    def _kept_share(self):
+        (size,), = self.gateway.db.execute(
+            "SELECT sum(length(payload)) - max(length(payload)) FROM outbox")
+        return size / self.case.disk_bytes
 
     def _is_confirmed(self):
         return not self.gateway.db.execute(
