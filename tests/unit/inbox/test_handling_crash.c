@@ -276,6 +276,26 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
 }
 
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_clean_restart_after_a_storage_error_is_no_crash)
+{
+    int64_t next_us;
+    int did;
+
+    deliver_with_defaults(w);
+    w->port.hook = fill_disk;
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(
+            postbag__worker_run_one(w->worker, &did, &next_us), POSTBAG_EIO);
+        world_restart(w);
+        world_pass_ms(w, 4 * WORLD_RETRY_BASE_MS);
+    }
+    w->port.hook = NULL;
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(in_state(w, "done"), 1);
+    assert_int_equal(script.attempt, 1);
+}
+
 /*
  * The worker commits the attempt count before a handler's first run. If that commit
  * fails, the handler must not run, because a crash in it would go uncounted.

@@ -5,6 +5,7 @@
  */
 #include "wal_syncs.h"
 
+#include "inbox/inbox_errors.h"
 #include "inbox_script.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
@@ -78,6 +79,21 @@ CASE(test_scheduling_a_retry_does_not_sync_the_wal)
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(in_state(w, "due"), 1);
     assert_int_equal(wal_syncs, 0);
+}
+
+/* If a power cut undid this failure, its attempt would look like a second crash. */
+CASE(test_retry_is_synced_if_its_attempt_follows_a_crash)
+{
+    w->max_attempts = 0;
+    world_restart(w);
+    script.outcome = POSTBAG_RETRY;
+    world_deliver(w, "1", NULL);
+    assert_ok(postbag__exec(&w->t.db,
+        "UPDATE inbox SET attempts = 1, error = '" INBOX_CRASHED "'"));
+    wal_syncs = 0;
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(in_state(w, "due"), 1);
+    assert_int_equal(wal_syncs, 2); /* the attempt and its result */
 }
 
 int main(void)
