@@ -12,12 +12,17 @@ endif()
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR ${CMAKE_MATCH_2})
 set(CMAKE_C_COMPILER ${CMAKE_MATCH_1}-gcc)
-set(CMAKE_CXX_COMPILER ${CMAKE_MATCH_1}-g++)
 set(CMAKE_LIBRARY_ARCHITECTURE ${CMAKE_MATCH_3})
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 set(CMAKE_FIND_ROOT_PATH_MODE_LIBRARY ONLY)
 set(CMAKE_FIND_ROOT_PATH_MODE_INCLUDE ONLY)
 set(CMAKE_FIND_ROOT_PATH_MODE_PACKAGE ONLY)
+# Without a sysroot, C firmware builds even if project() finds the PC's g++.
+find_program(POSTBAG_CROSS_CXX ${CMAKE_MATCH_1}-g++)
+if(NOT CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX}
+    AND (POSTBAG_CROSS_CXX OR CMAKE_SYSROOT))
+  set(CMAKE_CXX_COMPILER ${CMAKE_MATCH_1}-g++)
+endif()
 # The compiler would take its own C library before the sysroot's, which the
 # device's other libraries may need in a newer version.  C++ keeps the compiler's
 # headers, because its own must come before those of the C library.

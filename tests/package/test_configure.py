@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Tests what CMake does with missing dependencies, and with release 1.0."""
+import os
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -52,6 +54,23 @@ class Configure(unittest.TestCase):
                 f"find_package(postbag {version} REQUIRED NO_DEFAULT_PATH"
                 f' PATHS "{self.folder}/build")')
             self.cmake("-P", "find.cmake", code=code)
+
+    def test_toolchain_file_of_a_board_keeps_a_working_cxx_compiler(self):
+        """The PC's compiler is a mock of a cross gcc that has no g++."""
+        shutil.copy(ROOT / "boards/toolchain.cmake", self.folder)
+        (self.folder / "cpus").write_text("mock mock-linux mock-linux\n")
+        (self.folder / "mock-linux-gcc").symlink_to(shutil.which("cc"))
+        (self.folder / "CMakeLists.txt").write_text("project(firmware)\n")
+        for name, variables, options in (
+                ("multiarch", [], []),
+                ("variable", ["CXX=c++"], ["-DCMAKE_SYSROOT=/"]),
+                ("option", [], ["-DCMAKE_SYSROOT=/",
+                                "-DCMAKE_CXX_COMPILER=c++"])):
+            with self.subTest(name):
+                self.cmake(
+                    "-E", "env", f"PATH={self.folder}:{os.environ['PATH']}",
+                    *variables, "cmake", "-B", name, "-DPOSTBAG_CPU=mock",
+                    "-DCMAKE_TOOLCHAIN_FILE=toolchain.cmake", *options)
 
 
 if __name__ == "__main__":
