@@ -30,8 +30,9 @@ IF THIS IS A REHEARSAL, STOP HERE. Start no worker, pusher or backup timer.
 A worker would connect to $(broker_urls /etc/postbag-backend/*.env | paste -sd,).
 If that leads to the live broker, the live server loses messages.
 Check this copy with 'postbag-backend status' and SQL.
-
 END
+    [ -z "$units" ] || echo "So that no worker starts at its next boot, run: systemctl disable $units"
+    echo
 }
 
 print_server_steps() {

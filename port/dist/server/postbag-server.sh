@@ -107,6 +107,14 @@ running_units() {
         'postbag-backend@*' 'postbag-backend-push@*' | cut -d' ' -f1 | paste -sd' '
 }
 
+# Prints the workers and pushers that run, or start at boot.
+units_in_use() {
+    {
+        running_units | tr ' ' '\n'
+        find /etc/systemd/system -path '*.wants/postbag-backend*@*.service' -printf '%f\n'
+    } | sed '/^$/d; s/\.service$//' | sort -u | paste -sd' '
+}
+
 start_units() {
     # shellcheck disable=SC2086
     [ -z "${stopped-}" ] || systemctl start $stopped

@@ -490,6 +490,9 @@ class Upgrade(Case):
         self.dose(2)
         self.assertLessEqual(self.breaks(), old_breaks)
         shell.commands(ASK + BACK_UP)
+        self.fall_back_after_a_kill(install_old)
+        self.assertLessEqual(self.breaks(), old_breaks)
+        shell.run(INSTALL)
 
         stored = set(self.stored())
         shell.run("postbag-restore backup")
@@ -511,6 +514,22 @@ class Upgrade(Case):
                               " && systemctl start postbag-backend@main")
         self.dose(3)
         self.assert_doses("1,2,3")
+
+    def fall_back_after_a_kill(self, install_old):
+        """The worker is killed while its socket holds unread messages."""
+        shell, worker = self.server.shell, "postbag-backend@main"
+        put = ("seq 20 | xargs -n1 runuser -u firmware --"
+               f" postbag put {DB} gw/gw1/data/kill -m")
+        self.python.shell.run(put)
+        shell.run(f"systemctl kill -s STOP {worker}")
+        self.python.shell.run(put)
+        shell.run(f"systemctl kill -s KILL {worker}; systemctl stop {worker}")
+        shell.run(f"{install_old} && systemctl start {worker}")
+        self.assertIn("0.9.0", shell.output("postbag-backend --version"))
+        self.wait_for_receipts(self.python)
+        self.assertEqual(self.sql(
+            "SELECT count(*), count(DISTINCT id) FROM postbag_message"
+            " WHERE topic LIKE '%/kill'"), "40|40")
 
     def breaks(self):
         return set(self.sql("TABLE postbag_break").splitlines())

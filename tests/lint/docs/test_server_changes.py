@@ -87,13 +87,19 @@ class Spare(Case):
                 "systemctl list-units --no-legend 'postbag*'"), "")
 
         with self.subTest("its worker is started despite the warning"):
-            spare.shell.run(start_command(said))
+            spare.shell.run("systemctl enable --now postbag-backend@main")
             spare.shell.until(READY, "200")
             for _ in range(3):
                 self.put_readings()
             self.assertEqual(int(self.sql(READINGS)), self.readings)
             self.assertNotIn("already connected", self.shell.output(
                 "grep backend /var/log/mosquitto/mosquitto.log"))
+        with self.subTest("a server with a worker makes backups"):
+            spare.shell.run("systemctl is-active postbag-backup.timer")
+        with self.subTest("the next rehearsal"):
+            said = spare.shell.output(restore)
+            self.assert_warns_first(said, BROKER)
+            self.assertIn("systemctl disable postbag-backend@main", said)
 
         # As cloud-init may, this undoes the change to /etc/hosts.
         spare.shell.save("/etc/hosts", guide.HOSTS + "\n")
@@ -135,6 +141,12 @@ class Spare(Case):
         with self.subTest("a replacement on the spare"):
             shell.run("postbag-ca issue gw1 && rm gw1.*; postbag-replace gw1")
             self.shell.run("! grep gw1 /var/log/mosquitto/mosquitto.log")
+        with self.subTest("a server whose broker is on another machine"):
+            self.shell.run("systemctl stop postbag-backend@main")
+            shell.run("systemctl enable postbag-backend@main && rm gw1.* &&"
+                      f" echo POSTBAG_BACKEND_BROKER={BROKER} >>{OPTIONS} &&"
+                      " postbag-replace gw1")
+            self.shell.run("grep gw1 /var/log/mosquitto/mosquitto.log")
 
 
 class Steps(Case):
