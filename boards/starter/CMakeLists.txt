@@ -10,7 +10,11 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(POSTBAG_SOURCE)
   add_subdirectory(${POSTBAG_SOURCE} postbag)
 else()
-  find_package(postbag 0.8 REQUIRED)
+  find_package(postbag 0.8 CONFIG)
+  if(NOT postbag_FOUND)
+    message(FATAL_ERROR "Install Postbag, or set POSTBAG_SOURCE.  For a cross build, "
+      "run Postbag's port/dist/sdk, and use its toolchain file in a new build folder.")
+  endif()
 endif()
 find_package(Threads REQUIRED)
 

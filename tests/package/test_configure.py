@@ -34,6 +34,11 @@ class Configure(unittest.TestCase):
                               "-U*_LIBRARY", f"-D{variable}={value}", code=1)
             self.assertRegex(said, f"{text}.*port/dist/sdk")
 
+    def test_starter_without_postbag_names_the_remedy(self):
+        said = self.cmake("-S", ROOT / "boards/starter", "-B", "build",
+                          "-DCMAKE_DISABLE_FIND_PACKAGE_postbag=ON", code=1)
+        self.assertRegex(said, "POSTBAG_SOURCE.*port/dist/sdk.*new build")
+
     def test_release_1_0_suits_firmware_for_earlier_releases(self):
         for name in "src", "port", "include":
             (self.folder / name).symlink_to(ROOT / name)

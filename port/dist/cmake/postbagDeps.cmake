@@ -7,7 +7,8 @@
 function(postbag_missing)
   message(FATAL_ERROR "Postbag needs " ${ARGN} ".\n"
     "For a cross build, Postbag's script port/dist/sdk builds Postbag and the "
-    "libraries that your SDK lacks.  See docs/guides/sdk.md.")
+    "libraries that your SDK lacks.  Use its toolchain file in a new build "
+    "folder; see docs/guides/sdk.md.")
 endfunction()
 
 # CMake has renamed SQLite::SQLite3 to SQLite3::SQLite3, and the application may
