@@ -77,7 +77,9 @@ class Spare(Case):
         restore, status, count = guide.REHEARSE.splitlines()
         said = spare.shell.output(restore)
         spare.shell.commands(status)
+        spare.shell.until("postbag-backend status", "is dead")
         spare.shell.until(count, f"{len(self.stored())} |")
+        self.assertNotIn("Permission denied", spare.shell.output(count))
         with self.subTest("the warning"):
             self.assert_warns_first(said, BROKER)
             self.assertRegex(said, "broker.example.com.*/etc/hosts")
@@ -114,7 +116,9 @@ class Spare(Case):
         self.wait_for_readings(self.readings)
 
     def test_only_names_of_the_local_broker_are_pointed_at_the_spare(self):
-        brokers = f"mqtts://db.example.com,mqtts://192.0.2.1,{BROKER}"
+        brokers = ("mqtts://db.example.com,mqtts://192.0.2.1,"
+                   f"mqtts://broker.example.com:8884,{BROKER},"
+                   "wss://Broker.example.com,mqtts://db.example.com:8884")
         self.set_options(f"POSTBAG_BACKEND_BROKER={brokers}")
         spare = self.boot_spare()
         shell, hosts = spare.shell, spare.root / "etc/hosts"
@@ -126,7 +130,12 @@ class Spare(Case):
         for name, text in ("new", before), ("used", after), ("undone", before):
             with self.subTest(name):
                 hosts.write_text(text)
-                self.assert_warns_first(shell.output(NEW_SERVER), brokers)
+                said = shell.output(NEW_SERVER)
+                self.assert_warns_first(said, brokers)
+                self.assertCountEqual(
+                    re.findall(r"(?m)^(?:Left|Pointed) \S+", said),
+                    ["Left db.example.com", "Left 192.0.2.1",
+                     "Pointed broker.example.com"])
                 self.assertEqual(hosts.read_text(), after)
                 self.assertEqual(shell.output(
                     "runuser -u postbag-backend -- getent ahosts"
