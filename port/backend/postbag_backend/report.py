@@ -44,7 +44,7 @@ def loss(lost: losses.Loss) -> str:
     start = f" from {date(lost.since_ms)}" if lost.since_ms else ""
     fate = "are lost for good" if lost.is_certain else "cannot be resent"
     return (f"the database {'lacks' if lost.is_certain else 'may lack'}"
-            f" messages delivered{start} until {date(lost.until_ms)}"
+            f" some messages delivered{start} until {date(lost.until_ms)}"
             + f", which {fate}" * lost.is_final)
 
 

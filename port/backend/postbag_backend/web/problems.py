@@ -41,9 +41,9 @@ PROBLEMS = {
         " the worker's log."),
     "lost_confirmed": (
         "The database has lost messages that it confirmed.",
-        "Run `postbag-backend recover` soon, while it still keeps them. If"
-        " they are lost for good, run `postbag-backend recover --dismiss"
-        " NAME`."),
+        "If `postbag-backend status` calls them lost for good, run"
+        " `postbag-backend recover --dismiss NAME`. Otherwise, run"
+        " `postbag-backend recover` before the gateway deletes them."),
     "may_lack": (
         "The database may lack messages that it no longer sends.",
         "After a restore or failover, run `postbag-backend recover`."
