@@ -73,6 +73,16 @@ static size_t find_first(const struct question *q, int64_t now_us)
     return q->was_truncated && first < u->count ? first : 0;
 }
 
+/* A question that skips only settled rows leaves nothing out.  Such rows stay in the
+ * list until the next save, which waits for a pause in the answers. */
+static int awaits_receipt_before(const struct unconfirmed_list *u, size_t end)
+{
+    for (size_t i = 0; i < end; i++)
+        if (u->rows[i].state < RECEIPT_DONE)
+            return 1;
+    return 0;
+}
+
 int postbag__question_open(struct question *q, int64_t now_us)
 {
     const struct postbag_port *port = q->ctx->port;
@@ -82,7 +92,7 @@ int postbag__question_open(struct question *q, int64_t now_us)
     size_t stream = postbag__streams_find(q->streams, first);
     uint32_t bits[2];
     uint32_t numbers = 0;
-    int is_partial = i > 0;
+    int is_partial = awaits_receipt_before(u, i);
     int err = port->random(port->ctx, bits, sizeof(bits));
 
     if (err != POSTBAG_OK)

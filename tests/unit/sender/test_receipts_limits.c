@@ -78,6 +78,30 @@ CASE(test_receipt_requests_shrink_to_fit_an_unannounced_size_limit)
     assert_all_are_confirmed(*state, "t1");
 }
 
+/* The expired row stays first in the relay's list until the answers pause. The timers
+ * are those of `setup`. */
+CASE_OF(set_up, tear_down, struct bench *b,
+    test_requests_are_rare_again_after_one_had_to_leave_out_rows)
+{
+    b->r.options.receipt_s = 60;
+    b->r.options.ack_delay_ms = 10000;
+    b->r.out->link.max_packet = 1024;
+    consumer.loses = "brief";
+    bench_up(b);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, ttl_ms) VALUES ('brief', '', 900)");
+    serve_s(&b->r, 5);
+    put_rows(b, "'burst'", 0, 300);
+    serve_s(&b->r, 5);
+    consumer.answers = 0;
+    for (int i = 0; i < 40; i++) {
+        put_rows(b, "'reading'", 0, 1);
+        serve_s(&b->r, 3);
+    }
+    assert_in_range(consumer.answers, 2, 5);
+    assert_int_equal(sql_get(b->w.t.app, "SELECT sum(n) FROM outbox_lost"), 1);
+}
+
 CASE_OF(set_up, tear_down, struct bench *b,
     test_lost_alarm_is_resent_during_a_backlog_even_with_small_packets)
 {
