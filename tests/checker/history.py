@@ -174,6 +174,8 @@ class Trail:
     rewinds: list = field(default_factory=list)
     # The Messages that were settled but unconfirmed at a stop or a reload.
     left_unconfirmed: set = field(default_factory=set)
+    # Those that were held then.  A clean stop holds the overtaken ones.
+    left_held: set = field(default_factory=set)
     started_at: float = 0  # when the relay last started or reloaded
     connected_at: float = 0  # when the relay last sent a CONNECT
     resumed_at: float = 0  # when an operator last ended a pause

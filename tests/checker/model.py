@@ -735,7 +735,8 @@ def purged_early(view):
     may_be_held = any(map(view.may_have_failed, view.known))
     for m in purged(view):
         sends = trail.sent(m)
-        since = sends[0].at if sends and not may_be_held else m.put_at
+        starts_early = may_be_held or m in trail.left_held
+        since = sends[0].at if sends and not starts_early else m.put_at
         if view.state.read_by + CLOCK_SLACK_S < since + keep_s:
             yield view.describe(m)
 

@@ -113,15 +113,17 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
-                self._note_unconfirmed()
+                self._note_unfinished()
             self.trail.kills += kill or self._unrecorded_stops() > 0
         self.process = None
 
-    def _note_unconfirmed(self):
+    def _note_unfinished(self):
         state = self.state()
         self.trail.left_unconfirmed.update(
             m for m in self.trail.own()
             if state.is_unfinished(m) and not state.is_unsettled(m))
+        self.trail.left_held.update(
+            m for m in self.trail.own() if m.seq in state.held)
 
     def _unrecorded_stops(self):
         """Counts the stops at which the disk was full. They count as kills:
@@ -136,7 +138,7 @@ class Relay:
             starts, unrecorded = self._starts(), self._unrecorded_stops()
             self.process.signal(signal.SIGHUP)
             self._wait_started(starts)
-            self._note_unconfirmed()
+            self._note_unfinished()
             self.trail.kills += self._unrecorded_stops() > unrecorded
             self.proxy.starts += 1
         self.proxy.options = self.applied
