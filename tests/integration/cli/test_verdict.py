@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
@@ -150,6 +151,13 @@ class Verdict(RelayCase):
         return int(re.search(r"(?m)^postbag_wal_used_bytes\S* (\d+)",
                              self.tool("metrics").out)[1])
 
+    def is_wal_copied(self):
+        """A copied WAL counts as used until the next commit restarts it. This
+        compares mxFrame and nBackfill in SQLite's WAL index."""
+        frames, copied = struct.unpack_from(
+            "16xI76xI", pathlib.Path(f"{self.db}-shm").read_bytes())
+        return copied == frames
+
     def fill(self, mib, rows):
         """Puts messages until a small disk is full, and runs `postbag check`
         after each put. Returns how late the check began to warn, as the
@@ -170,8 +178,8 @@ class Verdict(RelayCase):
             warned.append("pressure" in self.check())
             # A starved relay checkpoints late. The WAL would then take the
             # room of the next put, long before the messages fill the disk.
-            wait_for(lambda: self.wal_used_bytes() < (mib << 20) / 12,
-                     "the relay's checkpoint")
+            wait_for(lambda: self.wal_used_bytes() < (mib << 20) / 12
+                     or self.is_wal_copied(), "the relay's checkpoint")
         self.assertTrue(warned[-1])
         return warned.count(False) / len(warned)
 
