@@ -171,7 +171,7 @@ class Verdict(RelayCase):
         self.db = self.path("disk/gw.db")
         self.init()
         self.ok("pause", self.db)
-        self.start()
+        self.start("niceness = 1\n")  # Other tests must not starve the relay.
         warned = []
         while self.run_cli("put", self.db, "gw/t", "-", "--lines", stdin=(
                 b"x" * 30000 + b"\n") * rows).returncode == OK:
