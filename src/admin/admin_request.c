@@ -157,7 +157,8 @@ static int dismiss(struct request *r)
 #define IS_PURGED \
     "(SELECT iif((SELECT min(seq) FROM outbox) - first_seq > drops" \
     " OR (SELECT max(seq) FROM outbox) - first_seq + 1" \
-    "  - (SELECT count(*) FROM outbox) NOT IN (0, drops), 'true', 'false')" \
+    "  - (SELECT count(*) FROM outbox WHERE seq >= first_seq)" \
+    "  NOT IN (0, drops), 'true', 'false')" \
     " FROM outbox_dest, (SELECT total(n) AS drops FROM outbox_lost" \
     "  WHERE dest = ?1 AND (NOT exact OR reason = 'limit')) WHERE name = ?1)"
 

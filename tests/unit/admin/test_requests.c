@@ -11,23 +11,30 @@ enum { WINDOW = 20, PAYLOAD_FORMAT_INVALID = 0x99, NOT_AUTHORIZED = 0x87 };
 
 static char reply[POSTBAG_ANSWER_SIZE];
 
-static const char *ask(struct bench *b, const char *name, const char *json)
+static struct postbag_admin *open_admin(const struct bench *b)
 {
     const struct postbag_admin_config config = {.struct_size = sizeof(config),
         .db_path = b->w.t.path,
         .port = b->r.options.port,
         .writable = 1};
+    struct postbag_admin *a;
+
+    assert_ok(postbag_admin_open(&a, &config, NULL));
+    return a;
+}
+
+static const char *ask(struct bench *b, const char *name, const char *json)
+{
     char topic[64];
     const struct postbag_command request = {.struct_size = sizeof(request),
         .consumer = "postbag",
         .topic = topic,
         .payload = json,
         .payload_len = strlen(json)};
-    struct postbag_admin *a;
+    struct postbag_admin *a = open_admin(b);
 
     (void)snprintf(topic, sizeof(topic), "gw/a/postbag/do/%s", name);
-    assert_ok(postbag_admin_open(&a, &config, NULL));
-    assert_ok(postbag_admin_answer(a, NULL, &request, reply));
+    assert_ok(postbag_admin_answer(a, b->r.options.dest, &request, reply));
     postbag_admin_close(a);
     return reply;
 }
@@ -315,6 +322,21 @@ CASE(test_many_coalesced_values_hide_no_purge)
     send_all(b, "t", 300);
     ask(b, "resend", "{}");
     assert_string_equal(member("purged"), "1");
+}
+
+CASE(test_rows_from_before_the_destination_was_added_are_no_purge)
+{
+    struct postbag_admin *a = open_admin(b);
+
+    relay_put(&b->r, "before", 5);
+    assert_ok(postbag_admin_dest_add(a, "cloud", POSTBAG_FROM_NOW));
+    postbag_admin_close(a);
+    b->r.options.dest = "cloud";
+    start(b);
+    send_all(b, "after", 3);
+    ask(b, "resend", "{}");
+    assert_string_equal(member("messages"), "3");
+    assert_string_equal(member("purged"), "0");
 }
 
 CASE(test_resend_without_receipts_is_refused)
