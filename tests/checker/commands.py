@@ -142,6 +142,15 @@ class CommandWorld(SuiteWorld):
 
     # Each public method below carries out the plan's event of the same name.
 
+    def put(self, relay, count, by, style, seed, oversized=False):
+        """`put --lines` leaves gaps for the application, but the script's
+        short-lived commands can fill them (docs/connection.md).  So only the
+        other suites judge the waits beside it."""
+        began = time.time()
+        super().put(relay, count, by, style, seed, oversized)
+        if by == "cli" and count > 1:
+            relay.device.locked.append((began, time.time()))
+
     def _publish(self, commands):
         backend.publish(self.broker.port, [
             Publication(f"command/{one.consumer.name}",
