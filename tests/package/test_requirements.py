@@ -42,7 +42,7 @@ class Commands(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(
             tempfile.TemporaryDirectory(suffix=" checkout")))
-        for folder in ("boards/host/trial", "tests/support"):
+        for folder in ("boards/host/trial", "tests/prove", "tests/support"):
             shutil.copytree(ROOT / folder, self.root / folder)
         for script in (DEMO, TESTS):
             shutil.copy(ROOT / script, self.root / script)
