@@ -64,7 +64,9 @@ class Configure(unittest.TestCase):
         """The PC's compiler is a mock of a cross gcc that has no g++."""
         shutil.copy(ROOT / "boards/toolchain.cmake", self.folder)
         (self.folder / "cpus").write_text("mock mock-linux mock-linux\n")
-        (self.folder / "mock-linux-gcc").symlink_to(shutil.which("cc"))
+        compiler = self.folder / "mock-linux-gcc"
+        compiler.write_text('#!/bin/sh\nexec cc "$@"\n')
+        compiler.chmod(0o755)
         (self.folder / "CMakeLists.txt").write_text("project(firmware)\n")
         for name, variables, options in (
                 ("multiarch", [], []),
