@@ -32,6 +32,8 @@ class Progress:
             world.folder, card.library_beside(world.tools.command),
             card.PROFILES[world.plan.card], world.plan.seed)
         self.stalls = []  # a Span for each stall so far
+        # A Span for each `put --lines` that ran beside a busy script.
+        self.gaps_filled = []
         self.waits = {kind: [] for kind in LIMITS}
         self._application, self._starts = None, 0
         threading.Thread(target=self._watch_stalls, daemon=True).start()
@@ -46,7 +48,7 @@ class Progress:
                 self.stalls.append(Span(now - POLL_S, now + max(left, 0)))
 
     def excuses(self):
-        return self.stalls + self.world.devices[0].locked
+        return self.stalls + self.gaps_filled + self.world.devices[0].locked
 
     def start_application(self):
         self._starts += 1

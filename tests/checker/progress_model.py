@@ -2,7 +2,8 @@
 """The rules for a run on an emulated SD card.
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
-    does not count while the card stalls or the checker has the write lock.
+    does not count while the card stalls, the checker has the write lock, or
+    a script fills the gaps that `put --lines` leaves.
 P2. A slow card costs no connection.
 """
 from collections import namedtuple
