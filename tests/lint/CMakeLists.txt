@@ -31,6 +31,7 @@ endif()
 
 lint_test(lint_musl ${here}/musl ${CMAKE_C_COMPILER})
 lint_test(lint_scripts ${python} ${here}/scripts.py)
+lint_test(lint_mutants ${python} ${here}/../fault/mutants/run --check)
 lint_test(lint_tally ${python} ${here}/test_tally.py)
 lint_test(lint_selftest ${python} ${here}/test_lint.py)
 lint_test(lint_proof_selftest ${python} ${here}/../prove/proof_selftest.py)
