@@ -95,7 +95,8 @@ package_test(configure ${Python3_EXECUTABLE} -B ${here}/test_configure.py)
 package_test(run_path ${Python3_EXECUTABLE} ${here}/test_run_path.py)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
-set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)
+# This test is quick, so CI runs it too.
+set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77 LABELS "")
 
 foreach(condition Fast Busy Stranger)
   string(TOLOWER machines_${condition} name)
