@@ -99,7 +99,7 @@ ROUNDS = (
      Section("musl", "musl_|lint_musl",
              "unit and contract tests on musl; the static command",
              is_searched=False),
-     Section("mutants", "mutants",
+     Section("mutants", "mutants|lint_mutants",
              "code with one guarantee broken must fail a test",
              is_searched=False),
      Section("tidy", "clang_analyzer|lint_.*selftest",
