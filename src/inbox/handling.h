@@ -80,8 +80,8 @@ struct handling {
     /* The arrival number of a command whose attempt was counted in advance, or 0.
      * If a storage error interrupts the attempt, this number is used to take the
      * count back.  The field is cleared when the attempt's result is stored.  It is
-     * also cleared when the consumer's `slow` callback has had an effect outside
-     * the database, because the attempt must then count. */
+     * also clear while the consumer's `slow` function runs, and after that has had
+     * an effect outside the database, because the attempt must then count. */
     int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     /* Set if two crashes in a row end a command of the current consumer. */
@@ -108,8 +108,8 @@ void postbag__handling_close(struct handling *h);
  *            Normally each attempt is counted on disk before the handler runs, in
  *            case the handler crashes.  While the flag is set, a command's first
  *            attempt skips that step.  This function sets the flag when a first
- *            attempt has ended without a crash.  It never does so if the consumer
- *            has its own max_attempts, or has effects outside the database.
+ *            attempt has ended without a crash.  count_attempt_first in
+ *            handling.c names the consumers for which it never does so.
  * did_out    Set to 1 if a handler ran or a command was dead-lettered.
  *
  * Returns OK or an error.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT, the

@@ -34,8 +34,8 @@ struct progress {
      * handler crashes.  That write costs a sync.  While this flag is set, the write
      * is skipped for each command's first attempt.
      *
-     * The flag is never set if the consumer has its own max_attempts, or has
-     * effects outside the database. */
+     * count_attempt_first in handling.c names the consumers whose flag is never
+     * set. */
     unsigned char is_proven;
     struct bookmark bookmark;
 };

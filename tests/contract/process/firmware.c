@@ -150,8 +150,12 @@ static void open_engine(void)
         .single_connection = 1,
         .reconnect_base_ms = 10,
         .reconnect_cap_ms = 50,
+        .max_attempts = (uint32_t)has("engine_once"),
         .port = postbag_linux_port(),
         .log = log_line};
+    const struct postbag_consumer_options slow = {.struct_size = sizeof(slow),
+        .max_attempts = (uint32_t)has("consumer_once"),
+        .has_outside_effect = (uint32_t)has("outside_effect")};
     struct postbag_fault why;
 
     must(postbag_paho_new(&config.transport, &broker, &why), why.text);
@@ -160,6 +164,7 @@ static void open_engine(void)
         return;
     must(postbag_on(engine, "quick", "quick", handle, NULL), "postbag_on");
     must(postbag_on_slow(engine, "slow", "slow", act, handle, NULL), "slow");
+    must(postbag_on_options(engine, "slow", &slow), "options");
 }
 
 void plugin_run(void);
@@ -216,8 +221,13 @@ int main(void)
     if (has("mlockall"))
         must(mlockall(MCL_FUTURE), "mlockall");
     open_engine();
-    for (int64_t next_us; has("mainloop"); (void)poll(NULL, 0, 10))
+    for (int64_t next_us; has("mainloop"); (void)poll(NULL, 0, 10)) {
+        int did;
+
         must(postbag_step(engine, &next_us), "step");
+        if (has("commands"))
+            must(postbag_work(engine, &did), "work");
+    }
     must(postbag_start(engine), "start");
     if (has("block_after"))
         (void)pthread_sigmask(SIG_BLOCK, &term, NULL);

@@ -214,6 +214,49 @@ class Exit(Case):
             app = self.subscribed(habits, self.tls)
             self.command(topic, "exit")
             self.assert_ends(app)
+            self.assertEqual(self.attempts(), [1], (habits, topic))
+
+    def attempts(self):
+        rows = self.database().rows(
+            "SELECT attempts FROM inbox WHERE state = 'due'")
+        return [attempts for attempts, in rows]
+
+    def subscribed_afresh(self, habits):
+        """The broker forgets the commands of earlier runs."""
+        self.mosquitto.end()
+        self.mosquitto.restart()
+        return self.subscribed(habits)
+
+    def test_attempt_counts_if_a_slow_part_exits_and_closes(self):
+        for habits in ("mainloop", "consumer_once", "outside_effect",
+                       "outside_effect consumer_once mainloop"):
+            with self.subTest(habits):
+                app = self.subscribed_afresh("stop " + habits)
+                self.command("slow", "exit")
+                self.assert_ends(app)
+                self.assertEqual(self.attempts(), [1])
+
+    def test_only_attempt_of_a_slow_part_counts_after_other_commands(self):
+        for habits in "engine_once", "consumer_once":
+            with self.subTest(habits):
+                app = self.subscribed_afresh("stop " + habits)
+                self.command("slow", "return")
+                self.command("slow", "exit")
+                self.assert_ends(app)
+                self.assertEqual(self.attempts(), [1])
+
+    def test_attempt_counts_if_another_thread_exits_during_the_slow_part(self):
+        for habits in "", "stop", "stop outside_effect consumer_once":
+            with self.subTest(habits):
+                app = self.subscribed_afresh(habits)
+                self.command("slow", "stay")
+                app.wait_out("acted")
+                app.popen.stdin.write(b"q")
+                app.wait_out("exiting")
+                if habits:  # postbag_stop waits for the slow part
+                    app.signal(signal.SIGKILL)
+                self.assert_ends(app, -signal.SIGKILL if habits else 0)
+                self.assertEqual(self.attempts(), [1])
 
     def test_process_exits_cleanly_from_the_log_callback(self):
         for habits in self.WAYS:
