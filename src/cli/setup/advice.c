@@ -73,17 +73,21 @@ void advice_acl(const struct plan *p)
     (void)puts(
         "\nThese lines in mosquitto's acl_file allow the device's topics:\n");
     if (strcmp(p->acl_user, p->name) == 0)
-        (void)puts("    pattern readwrite gw/%u/#");
+        (void)puts("    pattern readwrite gw/%u/#\n"
+                   "    pattern write live/%u/#");
     else if (p->acl_user[0] == '\0' || p->is_fleet)
         (void)puts("    # Without a login of its own, a client can claim any "
                    "device's id.\n"
-                   "    pattern readwrite gw/%c/#");
+                   "    pattern readwrite gw/%c/#\n"
+                   "    pattern write live/%c/#");
     else
-        (void)printf(
-            "    user %s\n    topic readwrite gw/%s/#\n", p->acl_user, p->name);
+        (void)printf("    user %s\n    topic readwrite gw/%s/#\n"
+                     "    topic write live/%s/#\n",
+            p->acl_user, p->name, p->name);
     (void)puts("    # The login of your back end.\n"
                "    user backend\n"
-               "    topic readwrite gw/#");
+               "    topic readwrite gw/#\n"
+               "    topic read live/#");
 }
 
 /* ---- the service -------------------------------------------------------- */

@@ -11,7 +11,7 @@ set(environment
   POSTBAG=$<TARGET_FILE:postbag_cli>
   CC=${CMAKE_C_COMPILER} CTEST=${CMAKE_CTEST_COMMAND}
   BUILD_DIR=${PROJECT_BINARY_DIR})
-foreach(name pages backlog brokers guides tour troubleshooting)
+foreach(name pages acl backlog brokers guides tour troubleshooting)
   add_test(NAME docs_${name} COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
   set_tests_properties(docs_${name} PROPERTIES
