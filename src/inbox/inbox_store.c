@@ -10,6 +10,7 @@
 
 #include "base/backoff.h"
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/rfc3339.h"
 #include "base/shared.h"
 #include "inbox/versions/versions.h"
@@ -217,9 +218,11 @@ uint32_t postbag__inbox_backoff_ms(const struct postbag_port *port,
     return postbag__backoff_ms((uint32_t)failures, base_ms, cap_ms, random);
 }
 
-int postbag__inbox_is_expired(
+/* Returns the time until the command expires, or INT64_MAX if it has no expiry. */
+static int64_t time_left_ms(
     const struct inbox_row *row, const struct inbox_now *now)
 {
+    int64_t left_ms = INT64_MAX;
     struct moment at = {.wall_ms = now->wall_ms, .mono_ms = now->mono_ms};
     /* If the wall clock is not set now, compare the attribute expirytime with the
      * time of arrival instead.  That time can still be valid: the clock may have
@@ -228,12 +231,30 @@ int postbag__inbox_is_expired(
                           ? now->wall_ms
                           : row->received.wall_ms;
 
-    if (row->expiry_time_ms > 0 && wall_ms >= POSTBAG_CLOCK_IS_SET_MS &&
-        wall_ms >= row->expiry_time_ms)
-        return 1;
+    if (row->expiry_time_ms > 0)
+        left_ms = row->expiry_time_ms -
+                  (wall_ms >= POSTBAG_CLOCK_IS_SET_MS ? wall_ms : 0);
+    if (row->expires_ms <= 0)
+        return left_ms;
     memcpy(at.boot, now->boot, sizeof(at.boot));
-    return row->expires_ms > 0 &&
-           postbag__moment_age_ms(&row->received, &at) >= row->expires_ms;
+    return lesser(
+        left_ms, row->expires_ms - postbag__moment_age_ms(&row->received, &at));
+}
+
+int postbag__inbox_is_expired(
+    const struct inbox_row *row, const struct inbox_now *now)
+{
+    return time_left_ms(row, now) <= 0;
+}
+
+struct postbag_command postbag__inbox_command(
+    const struct inbox_row *row, struct inbox_now now)
+{
+    struct postbag_command c = row->command;
+    int64_t left_ms = time_left_ms(row, &now);
+
+    c.expires_in_ms = left_ms == INT64_MAX ? 0 : (uint64_t)greater(left_ms, 1);
+    return c;
 }
 
 void postbag__inbox_count_stale(struct shared *shared, int is_loop)

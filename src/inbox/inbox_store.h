@@ -196,6 +196,10 @@ POSTBAG_CHECK int postbag__command_copy(
  * command arrived. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
+/* Returns the row's command as the application gets it at the time `now`, that is,
+ * with expires_in_ms set.  It borrows the row's strings. */
+struct postbag_command postbag__inbox_command(
+    const struct inbox_row *row, struct inbox_now now);
 /* Updates the metrics for a command that became dead.  The cause was expiry or,
  * if is_loop is set, a feedback loop.  `shared` may be NULL. */
 struct shared;

@@ -250,7 +250,7 @@ static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
             return err;
         if (row.damage.text[0] == '\0' && !echo.is_over_budget &&
             !postbag__inbox_is_expired(&row, &at)) {
-            *out = row.command;
+            *out = postbag__inbox_command(&row, at);
             err = postbag__command_copy(&w->pulled, out);
             return err == POSTBAG_OK
                        ? postbag__inbox_check_reply_room(&w->gauge.room)

@@ -100,6 +100,103 @@ CASE(test_uptime_decides_expiry_if_the_clock_is_unset_after_a_reboot)
     assert_string_equal(script.ids, "2 ");
 }
 
+/* ---- the time that a command has left ----------------------------------- */
+
+static uint64_t left_ms, slow_left_ms;
+
+static enum postbag_outcome note_time_left(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    (void)w;
+    left_ms = cmd->expires_in_ms;
+    return script.outcome;
+}
+
+static enum postbag_outcome take_four_seconds(
+    void *ctx, const struct postbag_command *cmd)
+{
+    slow_left_ms = cmd->expires_in_ms;
+    world_pass_ms(ctx, 4000);
+    return POSTBAG_DONE;
+}
+
+static uint64_t time_left(struct inbox_world *w)
+{
+    w->consumers.list[0].handler = note_time_left;
+    left_ms = UINT64_MAX;
+    assert_int_equal(world_run_one(w), 1);
+    return left_ms;
+}
+
+/* The command expires at 1800000060000 by the wall clock. */
+static void set_expiry_time(struct inbox_world *w)
+{
+    temp_db_run(&w->t, "UPDATE inbox SET headers = json_object('expirytime',"
+                       " '2027-01-15T08:01:00Z') WHERE state = 'due'");
+}
+
+CASE(test_command_without_expiry_has_0_left)
+{
+    deliver_for(w, "1", 0);
+    assert_int_equal(time_left(w), 0);
+}
+
+CASE(test_time_left_shrinks_with_each_retry_whatever_the_wall_clock_does)
+{
+    script.outcome = POSTBAG_RETRY;
+    deliver_for(w, "1", 100);
+    assert_int_equal(time_left(w), 100000);
+    world_pass_ms(w, 99999);
+    w->wall_ms -= 3600000;
+    assert_int_equal(time_left(w), 1);
+}
+
+CASE(test_time_left_after_a_reboot_follows_the_wall_clock_or_else_the_uptime)
+{
+    script.outcome = POSTBAG_RETRY;
+    deliver_for(w, "1", 100);
+    w->wall_ms += 30000;
+    reboot(w);
+    assert_int_equal(time_left(w), 70000);
+    w->wall_ms = 60000;
+    reboot(w);
+    assert_int_equal(time_left(w), 99000);
+}
+
+CASE(test_time_left_is_that_of_the_earlier_of_both_expiries)
+{
+    static const uint32_t seconds[][2] = {{0, 60}, {100, 60}, {10, 10}};
+
+    w->wall_ms = INT64_C(1800000000000);
+    for (size_t i = 0; i < sizeof(seconds) / sizeof(seconds[0]); i++) {
+        deliver_for(w, (char[]){(char)('1' + i), '\0'}, seconds[i][0]);
+        set_expiry_time(w);
+        assert_int_equal(time_left(w), seconds[i][1] * 1000);
+    }
+}
+
+CASE(test_expirytime_is_far_off_while_the_clock_is_unset)
+{
+    w->wall_ms = 60000;
+    deliver_for(w, "1", 0);
+    set_expiry_time(w);
+    assert_int_equal(time_left(w), INT64_C(1800000060000));
+}
+
+CASE(test_handler_has_less_time_left_than_its_slow_part_but_never_0)
+{
+    w->consumers.list[0].slow = take_four_seconds;
+    w->consumers.list[0].ctx = w;
+    deliver_for(w, "1", 10);
+    assert_int_equal(time_left(w), 6000);
+    assert_int_equal(slow_left_ms, 10000);
+    deliver_for(w, "2", 4);
+    assert_int_equal(time_left(w), 1);
+    deliver_for(w, "3", 1);
+    assert_int_equal(time_left(w), 1);
+}
+
 int main(void)
 {
     return run_cases();

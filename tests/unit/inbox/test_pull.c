@@ -31,6 +31,19 @@ CASE(test_effect_of_a_command_commits_together_with_its_done_state)
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
 }
 
+CASE(test_pulled_command_has_the_time_that_is_left_at_each_pull)
+{
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+
+    world_deliver(p->world, "1", NULL);
+    assert_ok(postbag_inbox_next(p->w[0], "p", &cmd));
+    assert_int_equal(cmd.expires_in_ms, 0);
+    temp_db_run(&p->world->t, "UPDATE inbox SET expires_ms = 5000");
+    world_pass_ms(p->world, 2000);
+    assert_ok(postbag_inbox_next(p->w[0], "p", &cmd));
+    assert_int_equal(cmd.expires_in_ms, 3000);
+}
+
 static void deliver_all_parts(struct pullers *p)
 {
     const struct postbag_property all[] = {{"id", "1"}, {"source", "/scada"},
