@@ -4,6 +4,7 @@ slow command. Some tests run an update, which is the starter with the edits
 that a user would make. A socket of the test is a mock of systemd."""
 import contextlib
 import json
+import re
 import shutil
 import signal
 import socket
@@ -64,14 +65,34 @@ UPDATE = (
             usleep(50000);
         """))
 CRASHED = "the process ended while the handler ran"
-ALTERNATE = (("main.c", "block_signals(&signals);", """
+WITH_DB = ("main.c", '#include "hardware.h"', '#include "db.h"\n')
+ALTERNATE = (WITH_DB, ("main.c", "block_signals(&signals);", """
     if (postbag_app_open(&app, "gw.db", argv[1], "gw1", NULL))
         return 1;
     for (int i = 0; i < 3 && postbag_begin(app->writer) == 0; i++)
         if (db_end(app->writer, 1) == db_end(app->writer, 0))
             return 1;
     return postbag_app_close(app, 0);
-    """),)
+    """))
+# The first three errors have the same code. The last differs in a number.
+DIFFERENT = (WITH_DB, ("main.c", "block_signals(&signals);", """
+    static char large[200000];
+
+    if (postbag_app_open(&app, "gw.db", argv[1], "gw1", NULL))
+        return 1;
+    struct postbag_writer *w = app->writer;
+    for (int i = 0; i < 30; i++) {
+        char *sql = sqlite3_mprintf("SELECT * FROM day%d", i);
+
+        sprintf(large, "%*d", 100000 + i, i);
+        db_end(w, postbag_begin(w) || 1);
+        db_end(w, postbag_begin(w) || db_run(w, "SELECT price", NULL, NULL));
+        db_end(w, postbag_begin(w) || db_run(w, "SELECT stock", NULL, NULL));
+        db_end(w, postbag_begin(w) || postbag_put_text(w, "audit", large));
+        db_end(w, postbag_begin(w) || db_run(w, sql, NULL, NULL));
+    }
+    return postbag_app_close(app, 0);
+    """))
 
 
 class MockSystemd:
@@ -164,11 +185,12 @@ class WithUpdate(Case):
         self.assertEqual(firmware.end(), 0)
         self.assertNotRegex(firmware.err(), "cannot store|foreign|both")
 
-    def send(self, name, **arguments):
+    def send(self, name, payload=None, **arguments):
         """Returns the command's response topic."""
         self.sent += 1
         topic = f"gw/gw1/res/{self.sent}"
-        self.publish(self.server, f"gw/gw1/cmd/{name}", json.dumps(arguments),
+        self.publish(self.server, f"gw/gw1/cmd/{name}",
+                     json.dumps(arguments) if payload is None else payload,
                      "-D", "publish", "user-property", "id", str(self.sent),
                      "-D", "publish", "response-topic", topic)
         return topic
@@ -218,8 +240,10 @@ class Fallback(WithUpdate):
         released = self.build(Path(self.folder, "boards/starter/src"))
         self.connect()
         self.use_tables(released, 70)
-        self.use_tables(self.starter, 71)
+        if version == "0.7.0":  # its tables end before migration 2
+            self.db.run("CREATE TABLE leak_test(id, lost_litres)")
         self.db.run("INSERT INTO leak_test VALUES (1, 7)")
+        self.use_tables(self.starter, 71)
         self.use_tables(released, 72)
         with self.running(self.starter):
             self.assertEqual(self.ask("valve", open=False), "accepted")
@@ -235,6 +259,13 @@ class Fallback(WithUpdate):
 
     def test_fallback_to_the_starter_of_090_and_forward_again(self):
         self.fall_back_and_forward_again("0.9.0")
+
+    def test_released_starter_runs_on_a_new_database(self):
+        shutil.unpack_archive(RELEASED / "0.9.0/starter.tar.gz", self.folder)
+        self.connect()
+        self.use_tables(self.starter, 70)
+        released = self.build(Path(self.folder, "boards/starter/src"))
+        self.use_tables(released, 71)
 
     def test_fallback_keeps_the_columns_and_the_version_of_the_update(self):
         tables = "reading", "alarm", "valve", "setting"
@@ -264,6 +295,7 @@ class Product(WithUpdate):
         self.start(self.update)
         self.systemd.wait_feeds(1)
         self.assertEqual(self.systemd.said[0], "READY=1")
+        self.assertFalse(self.db.rows("PRAGMA table_info(leak_test)"))
         self.assertEqual(self.db.value("PRAGMA user_version"), 3)
 
     def test_foreign_keys_hold_in_the_firmware_and_in_handlers(self):
@@ -279,6 +311,7 @@ class Product(WithUpdate):
             self.assertIn('"level_max":80', self.ask("settings", values={}))
             self.assertEqual(self.ask("leak_test", seconds=1), "rejected")
         self.assertEqual(self.db.value("SELECT is_open FROM valve"), 1)
+        self.assertTrue(self.db.rows("PRAGMA table_info(leak_test)"))
         with self.running(self.update):
             self.assertEqual(self.ask("revoke"), "revoked")
 
@@ -431,7 +464,30 @@ class Product(WithUpdate):
         done = subprocess.run(
             [self.build(STARTER, ALTERNATE), rig.nowhere()], text=True,
             capture_output=True, check=True, cwd=self.folder)
-        self.assertEqual(done.stderr.count("cannot store"), 1)
+        self.assertEqual(re.findall("cannot store: (.*)", done.stderr), [
+            "the application reported a failure, so nothing was stored",
+            "no transaction is open on this connection"])
+
+    def test_each_different_error_is_logged_once(self):
+        done = subprocess.run(
+            [self.build(STARTER, DIFFERENT), rig.nowhere()], text=True,
+            capture_output=True, check=True, cwd=self.folder)
+        for text in ("reported a failure", "price", "stock", "max_payload",
+                     "no such table: day"):
+            self.assertEqual(done.stderr.count(text), 1, text)
+
+    def test_invalid_json_is_called_that(self):
+        self.connect()
+        with self.running(self.starter):
+            for name in "valve", "settings", "other":
+                for payload in '{"open":true,}', "":
+                    self.wait_answer(self.send(name, payload))
+            self.ask("valve", open=1)
+        self.assertEqual(
+            [re.search("reason:(.*?)( \\w+:|$)", reply.properties)[1]
+             for reply in self.replies.messages()],
+            4 * ["the arguments are not JSON"] + 2 * ["unknown command"]
+            + ["open must be true or false"])
 
 
 class FullDisk(WithUpdate):

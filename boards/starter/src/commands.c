@@ -23,17 +23,30 @@ static enum postbag_outcome set_valve(struct postbag_writer *w,
     return postbag_reply_text(w, cmd, "accepted");
 }
 
+/* Calls a handler with the command's arguments, if they are JSON. */
+static enum postbag_outcome with_json(struct postbag_writer *w,
+    const struct postbag_command *cmd,
+    enum postbag_outcome (*handle)(
+        struct postbag_writer *, const struct postbag_command *, const char *))
+{
+    const char *arguments = postbag_arguments(w, cmd);
+
+    if (arguments)
+        return handle(w, cmd, arguments);
+    if (postbag_writer_fault(w)->code == POSTBAG_EINVAL)
+        return postbag_reject(cmd, "the arguments are not JSON");
+    return POSTBAG_RETRY;
+}
+
 enum postbag_outcome commands_handle(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
-    const char *arguments = postbag_arguments(w, cmd); /* NULL unless JSON */
-
     (void)ctx;
     /* Add your commands here. */
     if (strcmp(cmd->name, "valve") == 0)
-        return set_valve(w, cmd, arguments);
+        return with_json(w, cmd, set_valve);
     if (strcmp(cmd->name, "settings") == 0)
-        return settings_handle(w, cmd, arguments);
+        return with_json(w, cmd, settings_handle);
     return postbag_reject(cmd, "unknown command");
 }
 

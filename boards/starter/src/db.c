@@ -6,7 +6,7 @@
 
 #include "uptime.h"
 
-enum { LOG_PAUSE_S = 600 };
+enum { LOG_PAUSE_S = 600, LOG_CAUSES = 16 };
 
 int db_run(struct postbag_writer *w, const char *sql,
     const struct db_value *values, char **result)
@@ -20,8 +20,10 @@ int db_run(struct postbag_writer *w, const char *sql,
         if (values[i].kind == DB_IS_TEXT)
             failed =
                 sqlite3_bind_text(s, i + 1, values[i].text, -1, SQLITE_STATIC);
+        else if (values[i].kind == DB_IS_INTEGER)
+            failed = sqlite3_bind_int64(s, i + 1, values[i].integer);
         else
-            failed = sqlite3_bind_double(s, i + 1, values[i].number);
+            failed = sqlite3_bind_double(s, i + 1, values[i].real);
     if (!failed && sqlite3_step(s) == SQLITE_ROW && result &&
         sqlite3_column_type(s, 0) != SQLITE_NULL) {
         const unsigned char *text = sqlite3_column_text(s, 0);
@@ -48,16 +50,38 @@ int db_put(struct postbag_writer *w, const char *device, const char *subtopic,
     return err;
 }
 
+/* The outbox can be full for weeks, and a line a second would wear the flash.
+ * Texts that differ only in their numbers have the same cause. */
+static void log_cause(const char *text)
+{
+    static _Thread_local struct {
+        uint32_t hash;
+        time_t quiet_until;
+    } logged[LOG_CAUSES];
+    const time_t now = uptime_s();
+    uint32_t hash = 0;
+    int unused = -1;
+
+    for (const char *c = text; *c; c++)
+        if (*c < '0' || *c > '9')
+            hash = hash * 31 + (unsigned char)*c;
+    for (int i = 0; i < LOG_CAUSES; i++)
+        if (now >= logged[i].quiet_until)
+            unused = i;
+        else if (logged[i].hash == hash)
+            return;
+    if (unused < 0)
+        return;
+    logged[unused].hash = hash;
+    logged[unused].quiet_until = now + LOG_PAUSE_S;
+    (void)fprintf(stderr, "cannot store: %s\n", text);
+}
+
 int db_end(struct postbag_writer *w, int failed)
 {
-    /* The outbox can be full for weeks, and a line a second would wear the flash. */
-    static _Thread_local time_t quiet_until;
     int err = postbag_end(w, failed);
 
-    if (err && uptime_s() >= quiet_until) {
-        (void)fprintf(
-            stderr, "cannot store: %s\n", postbag_writer_fault(w)->text);
-        quiet_until = uptime_s() + LOG_PAUSE_S;
-    }
+    if (err)
+        log_cause(postbag_writer_fault(w)->text);
     return err;
 }

@@ -23,8 +23,8 @@ static const char *const migrations[] = {
      "INTEGER);"
      "CREATE TABLE IF NOT EXISTS setting(name TEXT PRIMARY KEY, value INTEGER)"
      " WITHOUT ROWID"),
-    /* 2: Only an earlier starter uses this table.  A new product can delete this. */
-    "CREATE TABLE leak_test(id INTEGER PRIMARY KEY, lost_litres REAL)",
+    /* 2: A migration that is no longer needed stays empty, and keeps its number. */
+    "",
 };
 enum { MIGRATIONS = sizeof(migrations) / sizeof(migrations[0]) };
 
