@@ -185,14 +185,11 @@ static void stop(int signal_number)
 /* Stands for your main loop.  The measurements are made up. */
 static void run(void)
 {
-    int ticks_left = 0;
-
-    while (!is_stopping) {
+    for (unsigned tick = 0; !is_stopping; tick++) {
         announce_online();
-        if (ticks_left > 0)
-            ticks_left--;
-        if (ticks_left == 0 && store_reading(1234) == POSTBAG_OK)
-            ticks_left = TICKS_PER_READING;
+        /* If this fails, the next total still includes the energy. */
+        if (tick % TICKS_PER_READING == 0)
+            (void)store_reading(1234);
         (void)poll(NULL, 0, TICK_MS);
     }
     (void)store_status("offline"); /* A clean disconnect publishes no will. */
