@@ -157,6 +157,59 @@ CASE(test_writer_requires_wal_mode_and_utf8_and_the_outbox_tables)
     expect_unfit(d, "PRAGMA journal_mode=WAL", POSTBAG_ESCHEMA);
 }
 
+/* The firmware has run `sql` on its connection before Postbag first sees the file.
+ * That connection still knows the old journal mode and the old tables. */
+static void expect_first_boot(
+    struct fixture *d, const char *sql, int with_engine)
+{
+    struct tempdb old;
+    struct postbag_config c = {.struct_size = sizeof(c),
+        .db_path = old.path,
+        .port = &d->sim.port,
+        .transport = &fake_transport_new()->base,
+        .run_dir = "none"};
+    struct postbag_writer_config app = {
+        .struct_size = sizeof(app), .port = &d->sim.port};
+    struct postbag *engine;
+    struct postbag_writer *w;
+    struct postbag_fault why;
+
+    tempdb_make(&old);
+    assert_int_equal(sqlite3_open(old.path, &old.app), SQLITE_OK);
+    (void)sqlite3_busy_timeout(old.app, 100);
+    sql_run(old.app, "%s", sql);
+    assert_ok(postbag_open(&engine, &c, NULL));
+    app.db = old.app;
+    app.engine = with_engine ? engine : NULL;
+    if (postbag_writer_open(&w, &app, &why) != POSTBAG_OK)
+        fail_msg("%s: %s", sql, why.text);
+    assert_ok(postbag_begin(w));
+    put(w);
+    assert_ok(postbag_commit(w));
+    postbag_writer_close(w);
+    postbag_close(engine);
+    sqlite3 *other = tempdb_connect(&old);
+    assert_int_equal(sql_get(other, "SELECT count(*) FROM outbox"), 1);
+    (void)sqlite3_close(other);
+    tempdb_remove(&old);
+}
+
+CASE(test_writer_accepts_a_connection_from_before_the_switch_to_wal)
+{
+    static const char *const earlier[] = {"CREATE TABLE app(v)",
+        "SELECT * FROM sqlite_schema",
+        "PRAGMA journal_mode=TRUNCATE; CREATE TABLE app(v)",
+        "PRAGMA journal_mode=PERSIST; CREATE TABLE app(v)",
+        "PRAGMA journal_mode=MEMORY; CREATE TABLE app(v)",
+        "PRAGMA page_size=8192; SELECT * FROM sqlite_schema",
+        "PRAGMA journal_mode=WAL; CREATE TABLE app(v)"};
+
+    for (size_t i = 0; i < COUNT(earlier); i++) {
+        expect_first_boot(d, earlier[i], 1);
+        expect_first_boot(d, earlier[i], 0);
+    }
+}
+
 /* An attached outbox is in a different file from the application's tables. SQLite
  * would not commit changes to both files atomically. */
 CASE(test_writer_refuses_an_outbox_in_an_attached_database)
