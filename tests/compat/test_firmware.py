@@ -58,6 +58,9 @@ payload kept
 """, "0.9.0": """\
 payload handed over
 payload waited
+""", "0.9.1": """\
+queued fills the outbox
+kept pong
 """}
 
 

@@ -475,6 +475,10 @@ class From090(From080):
     version = rollback_to = "0.9.0"
 
 
+class From091(From090):
+    version = rollback_to = "0.9.1"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -552,13 +556,23 @@ class KilledFrom080To080(KilledFrom080):
 
 class KilledFrom090(From090):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom090To090(KilledFrom090):
+    rollback_to = "0.9.0"
+
+
+class KilledFrom091(From091):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
     From010, From020, From030, From040, From050, From060, From070, From080,
-    KilledFrom010To030, KilledFrom020To020, KilledFrom020To030,
+    From090, KilledFrom010To030, KilledFrom020To020, KilledFrom020To030,
     KilledFrom030To030, KilledFrom040To040, KilledFrom050To050,
-    KilledFrom060To060, KilledFrom070To070, KilledFrom080To080)
+    KilledFrom060To060, KilledFrom070To070, KilledFrom080To080,
+    KilledFrom090To090)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
