@@ -225,7 +225,10 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
         "Firmware that has not got the write lock for minutes") \
     X(purged_early, COUNTER, OK, \
         "Delivered messages deleted before keep_s or keep_rows, to leave " \
-        "room")
+        "room") \
+    X(live_dropped, COUNTER, OK, \
+        "Live values that were not sent, because the link was down, paused " \
+        "or too slow")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

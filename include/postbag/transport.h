@@ -99,7 +99,10 @@ struct postbag_transport_events {
     /** A message arrived.  If this callback returns POSTBAG_OK, the message is
         stored, so send the PUBACK.  If it returns an error, drop the connection
         without a PUBACK so that the broker redelivers, and report no further
-        message from this connection. */
+        message from this connection.
+
+        Check when your MQTT library sends the PUBACK.  libmosquitto may send it
+        before it calls `on_message`, and a crash then loses the command. */
     int (*arrived)(
         void *ctx, uint32_t generation, const struct postbag_frame *f);
     /** Report this when the broker has granted every filter of a `subscribe`
@@ -335,6 +338,12 @@ struct postbag_transport_ops {
         warns for all of those days, and sees a renewal only when it reconnects. */
     void (*validity)(
         struct postbag_transport *t, int64_t *start_s, int64_t *end_s);
+    /** Copy a frame and publish it with QoS 0, for postbag_publish_live().  No event
+        follows.  Blocks and fails like `send`.  Return EAGAIN instead of queueing
+        more than a few frames.  Also provide `transfers`, or the engine cannot keep
+        a flood of live values from delaying alarms. */
+    int (*send_qos0)(
+        struct postbag_transport *t, const struct postbag_frame *f);
 };
 
 /** The first member of every implementation's own struct. */
@@ -349,8 +358,8 @@ struct postbag_transport {
 
 /**
  * The published limits of a broker or cloud service.  A field that is 0 or NULL
- * means no limit.  There is no field for QoS: Postbag sends only QoS 1, which all
- * these brokers accept.
+ * means no limit.  There is no field for QoS: Postbag sends only QoS 0 and 1, which
+ * all these brokers accept.
  *
  * If a message breaks a limit, a broker may drop the message or close the
  * connection, without saying which message it was.  So Postbag checks the limits

@@ -639,12 +639,15 @@ int postbag__engine_step(
         lose_lease(e, now_us);
     else
         handle_error(e, now_us, "relay", err);
+    postbag__values_step(&e->outbound.values, e->is_draining);
     if (atomic_exchange(&e->shared.is_full, 0) != 0 || err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper, now_us);
     queue_replies(e, now_us, changed || e->db.commits != e->commits);
     maintain_err = maintain(e, now_us, changed, reasons);
     report(e, now_us);
-    *next_us_out = plan_next_step(e, now_us, err, has_sent);
+    /* Live values need no storage, so they do not wait after its errors. */
+    *next_us_out = earlier(
+        plan_next_step(e, now_us, err, has_sent), e->outbound.values.due_us);
     return err == POSTBAG_OK ? maintain_err : err;
 }
 

@@ -103,7 +103,9 @@ static void describe(struct live *l, struct live_facts *f)
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
     name = postbag__problem_names;
     for (size_t id = 0; id < METER_PROBLEMS; id++) {
-        const struct postbag_problem *p = stats_problem(&f->stats, id);
+        const struct postbag_problem *p = id == METER_live_dropped
+                                              ? &l->dropped
+                                              : stats_problem(&f->stats, id);
 
         append(l, "%s=%lu %lu\n", name, (unsigned long)p->count,
             (unsigned long)p->last_s);
@@ -205,6 +207,13 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     measure_rate(l, now_us, facts->stats.delivered);
     facts->rate_delivered_milli = l->rate_milli;
     describe(l, facts);
+    /* Dropped live values must not wear the flash.  Unless the file is in RAM, their
+     * count is written only along with another change. */
+    if (l->dropped.count != facts->stats.live_dropped.count &&
+        (l->has_heartbeat || strcmp(l->file, l->last) != 0)) {
+        l->dropped = facts->stats.live_dropped;
+        describe(l, facts);
+    }
     if (strcmp(l->file, l->last) == 0 &&
         (!l->has_heartbeat || now_us < l->heartbeat_us))
         return;

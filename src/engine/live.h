@@ -60,6 +60,7 @@ struct live {
     int64_t rate_us;    /* when the current measurement of the rate began */
     int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
+    struct postbag_problem dropped; /* live_dropped, as it stands in the file */
     /* The longest time between two engine steps.  Set this field after
      * postbag__live_open.
      *

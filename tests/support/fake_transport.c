@@ -224,6 +224,21 @@ static int fake_send(struct postbag_transport *base,
     return POSTBAG_OK;
 }
 
+static int fake_send_qos0(
+    struct postbag_transport *base, const struct postbag_frame *f)
+{
+    struct fake_transport *t = self(base);
+
+    demand(t->is_connecting, "send_qos0 without a connection");
+    if (t->qos0_err != POSTBAG_OK || !t->is_up)
+        return t->is_up ? t->qos0_err : POSTBAG_ELINK;
+    t->values++;
+    t->value_bytes += strlen(f->topic) + f->payload_len;
+    if (t->on_value != NULL)
+        t->on_value(t->on_value_ctx, f);
+    return POSTBAG_OK;
+}
+
 static int fake_subscribe(
     struct postbag_transport *base, const char *const *filters, size_t count)
 {
@@ -308,6 +323,7 @@ static const struct postbag_transport_ops ops = {
     .transfers = fake_transfers,
     .is_rival = fake_is_rival,
     .cork = fake_cork,
+    .send_qos0 = fake_send_qos0,
 };
 
 struct fake_transport *fake_transport_new(void)

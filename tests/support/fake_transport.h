@@ -81,6 +81,11 @@ struct fake_transport {
      * is recorded in `sent`. */
     void (*on_send)(void *ctx, const struct fake_sent *s);
     void *on_send_ctx;
+    /* The error of the operation `send_qos0`, and an optional callback for each
+     * live value that it accepts. */
+    int qos0_err;
+    void (*on_value)(void *ctx, const struct postbag_frame *f);
+    void *on_value_ctx;
 
     /* The following fields record what the engine did. */
     unsigned is_corked;
@@ -92,6 +97,8 @@ struct fake_transport {
         *checked; /* the last profile given to `check` */
     struct fake_sent sent[FAKE_SENDS];
     size_t count;
+    size_t values,
+        value_bytes; /* sent with QoS 0; bytes of topic and payload */
     size_t in_flight, most_in_flight;
     size_t bytes, most_bytes; /* bytes of topic and payload in flight */
 };

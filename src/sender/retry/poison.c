@@ -324,7 +324,8 @@ int postbag__poison_check_held(
         postbag__flow_note_more(r->flow);
         return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
     }
-    if (out->is_suspect && !may_try_suspect(r, age_us)) {
+    if (out->is_suspect && !(may_try_suspect(r, age_us) &&
+                               postbag__flow_clear_values(r->flow, now_us))) {
         /* The suspect cannot be sent yet.  A parked row is offered only once per
          * round of probes, so a parked suspect would now have to wait for the next
          * round.  To avoid that, unpark it by setting its retry time to now. */

@@ -77,6 +77,9 @@ static int act_relay(struct torture *t)
     NOTE(t, postbag_link_hint, t->p, 1);
     NOTE(t, postbag_allow_bulk, t->p, 1, 1);
     NOTE(t, postbag_late_s, t->p);
+    NOTE(t, postbag_publish_live, t->p,
+        &(struct postbag_message){
+            .struct_size = sizeof(struct postbag_message), .topic = "live"});
     NOTE(t, postbag_reconnect, t->p);
     NOTE(t, postbag_is_owner, t->p);
     NOTE(t, postbag_problem_add, t->p, POSTBAG_PROBLEM_forwarded, 1);

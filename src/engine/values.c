@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: MIT */
+/* See values.h. */
+#include "engine/values.h"
+
+#include <assert.h>
+
+#include "base/abi.h"
+#include "base/lesser.h"
+#include "mqtt/profile.h"
+#include "outbox/message.h"
+
+enum {
+    /* The most bytes of values that an alarm may find ahead of it. */
+    FLIGHT_BYTES = 4096,
+    /* A value often needs a TCP segment and a TLS record of its own. */
+    HEADER_BYTES = 48,
+    STALE_US = 2 * 1000000,
+    POLL_US = 10 * 1000,
+    LOG_US = 10 * 60 * 1000000
+};
+
+void postbag__values_init(struct values *v, struct sender *sender)
+{
+    *v = (struct values){
+        .sender = sender, .refusal = POSTBAG_ELINK, .due_us = INT64_MAX};
+}
+
+static void count_drop(struct values *v)
+{
+    const struct sender_context *ctx = &v->sender->ctx;
+
+    (void)postbag__meter_count(
+        &ctx->shared->meter.live_dropped, sender_now_us(ctx));
+}
+
+/* ---- taking a value ---- */
+
+static int check_message(
+    const struct values *v, const struct postbag_message *m)
+{
+    int err = postbag__message_check(m, NULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (m->id || m->key || m->key_version || m->type || m->headers || m->dest ||
+        m->coalesce || m->ttl_ms || m->priority || m->retain)
+        return POSTBAG_EINVAL;
+    if (m->payload_len > POSTBAG_LIVE_MAX)
+        return POSTBAG_ETOOBIG;
+    return postbag__profile_check(v->sender->ctx.profile,
+        &(struct profile_subject){.topic = m->topic}, NULL);
+}
+
+static int check_transport(struct values *v)
+{
+    const struct link *l = v->sender->ctx.link;
+
+    if (l->transport != NULL &&
+        POSTBAG__TRANSPORT_HAS(l->transport->ops, send_qos0))
+        return POSTBAG_OK;
+    if (!atomic_exchange(&v->has_logged_no_qos0, 1))
+        postbag__log(l->log, POSTBAG_LOG_ERROR, POSTBAG_ESTATE,
+            "live values need a transport with the operation send_qos0");
+    return POSTBAG_ESTATE;
+}
+
+int postbag__values_add(struct values *v, const struct postbag_message *from)
+{
+    const struct sender_context *ctx = &v->sender->ctx;
+    struct postbag_message m;
+    int err = postbag__adopt(&m, sizeof(m), from);
+
+    if (err == POSTBAG_OK)
+        err = check_message(v, &m);
+    if (err == POSTBAG_OK)
+        err = check_transport(v);
+    if (err != POSTBAG_OK)
+        return err;
+    const struct postbag_frame frame = {.topic = m.topic,
+        .payload = m.payload,
+        .payload_len = m.payload_len,
+        .content_type = m.content_type,
+        .is_text = m.is_text != 0};
+
+    err = v->refusal;
+    if (err == POSTBAG_OK)
+        err = postbag__value_queue_add(&v->queue, &frame, sender_now_us(ctx));
+    if (err == POSTBAG_OK)
+        ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
+    else
+        count_drop(v);
+    return err;
+}
+
+/* ---- the bytes in flight ---- */
+
+/* Forgets the values that were ahead of an answered message. */
+static void follow_pubacks(struct values *v)
+{
+    const struct flow *f = &v->sender->flow;
+
+    if (f->answered >= v->ahead.nth) {
+        assert(v->ahead.bytes <= v->in_flight);
+        v->in_flight -= v->ahead.bytes;
+        v->ahead.bytes = 0;
+    }
+    /* The values now in flight are all ahead of the next stored message. */
+    if (v->ahead.bytes == 0 || v->ahead.nth > f->window.sends) {
+        v->ahead.bytes = v->in_flight;
+        v->ahead.nth = f->window.sends + 1;
+    }
+}
+
+static int has_room(struct values *v, uint32_t bytes, int64_t now_us)
+{
+    const struct flow *f = &v->sender->flow;
+    int64_t limit = FLIGHT_BYTES;
+    uint64_t taken = 0;
+
+    /* Leave a backlog at least half of the link. */
+    if (f->is_blocking && f->window.used > 0)
+        limit = lesser(limit, (int64_t)f->window.packets);
+    if (v->in_flight == 0 || v->in_flight + bytes <= limit)
+        return 1;
+    /* A transport needs a moment to pass a send on to its socket. */
+    if (now_us < v->poll_us ||
+        postbag__transfer_is_pending(f->ctx->link, &taken))
+        return 0;
+    v->in_flight = v->ahead.bytes = 0;
+    return 1;
+}
+
+/* ---- sending ---- */
+
+static void drop_first(struct values *v)
+{
+    postbag__value_queue_remove(&v->queue);
+    count_drop(v);
+}
+
+/* Sends the oldest value, or drops it if it can never be sent.  Returns 0 if it must
+ * wait. */
+static int send_first(
+    struct values *v, const struct postbag_frame *frame, int64_t now_us)
+{
+    struct flow *f = &v->sender->flow;
+    const struct link *l = f->ctx->link;
+    uint32_t packet = (uint32_t)postbag__frame_size(frame);
+    int err = POSTBAG_EINVAL;
+
+    assert(!postbag__in_transaction(f->ctx->db));
+    if (now_us < v->next_us || !postbag__flow_admits_value(f, now_us) ||
+        !has_room(v, packet + HEADER_BYTES, now_us))
+        return 0;
+    if (l->info.max_packet == 0 || packet <= l->info.max_packet)
+        err = l->transport->ops->send_qos0(l->transport, frame);
+    if (err == POSTBAG_EINVAL) {
+        if (postbag__log_allow(&v->rejections, now_us, LOG_US))
+            postbag__log(l->log, POSTBAG_LOG_WARNING, err,
+                "dropped a live value on %.120s: it is too large for the"
+                " broker, or MQTT cannot carry it",
+                frame->topic);
+        drop_first(v);
+        return 1;
+    }
+    if (err != POSTBAG_OK)
+        return 0;
+    v->in_flight += packet + HEADER_BYTES;
+    v->poll_us = now_us + POLL_US;
+    v->next_us = postbag__flow_sent_value(f, packet, now_us);
+    postbag__value_pause_note(&v->pause, frame->topic, f->values_doubt_us);
+    postbag__value_queue_remove(&v->queue);
+    return 1;
+}
+
+static int refusal_now(const struct values *v, int is_stopping, int64_t now_us)
+{
+    const struct sender *s = v->sender;
+
+    if (s->ctx.lease->is_standby)
+        return POSTBAG_EFENCED;
+    if (is_stopping || !postbag__link_may_send(s->ctx.link))
+        return POSTBAG_ELINK;
+    if (s->pauses.may_be_paused || now_us < v->pause.end_us)
+        return POSTBAG_EAGAIN;
+    return POSTBAG_OK;
+}
+
+void postbag__values_step(struct values *v, int is_stopping)
+{
+    /* Read the clock again, because the step may have waited for the disk. */
+    int64_t now_us = sender_now_us(&v->sender->ctx);
+    int refusal = refusal_now(v, is_stopping, now_us);
+    const struct queued_value *first;
+
+    v->due_us = now_us < v->pause.end_us ? v->pause.end_us : INT64_MAX;
+    if (refusal != POSTBAG_OK) {
+        postbag__values_refuse(v, refusal);
+        return;
+    }
+    v->refusal = POSTBAG_OK;
+    follow_pubacks(v);
+    while ((first = postbag__value_queue_first(&v->queue)) != NULL) {
+        if (now_us - first->added_us > STALE_US) {
+            drop_first(v);
+        } else if (!send_first(v, &first->frame, now_us)) {
+            v->due_us = greater(now_us + POLL_US,
+                lesser(v->next_us, first->added_us + STALE_US));
+            break;
+        }
+    }
+    follow_pubacks(v);
+}
+
+/* ---- the connection ---- */
+
+void postbag__values_link_up(struct values *v, int64_t now_us)
+{
+    v->in_flight = v->ahead.bytes = 0;
+    postbag__value_pause_link_up(&v->pause, v->sender->ctx.link, now_us);
+}
+
+int postbag__values_link_down(
+    struct values *v, int64_t now_us, enum suspicion_end end)
+{
+    struct link *l = v->sender->ctx.link;
+    /* If the transport has reported no loss, we ended the connection ourselves. */
+    int is_hang_up = end != SUSPICION_NO_ROWS && end != SUSPICION_SILENCE &&
+                     l->lost_generation == l->generation && !l->is_outage;
+
+    postbag__values_refuse(v, POSTBAG_ELINK);
+    if (!is_hang_up || now_us >= v->sender->flow.values_doubt_us)
+        return 0;
+    postbag__value_pause_hang_up(&v->pause, l, now_us);
+    if (end != SUSPICION_QUOTA)
+        postbag__link_ease(l, now_us, 1, "live values will pause");
+    return 1;
+}
+
+void postbag__values_refuse(struct values *v, int refusal)
+{
+    assert(refusal != POSTBAG_OK);
+    v->refusal = refusal;
+    while (postbag__value_queue_first(&v->queue) != NULL)
+        drop_first(v);
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Sends the *live values* of postbag_publish_live.  They wait briefly in memory,
+ * leave with QoS 0 on the outbound connection, and are never stored or repeated.
+ *
+ * No PUBACK paces them, so a flood would fill the socket's buffer and delay the
+ * alarms behind it.  Only a few kilobytes of values may therefore be in flight.  A
+ * value is known to have left when the transport has nothing more to transfer, or
+ * when the broker has answered a stored message that was sent after it.
+ *
+ * Any thread may call postbag__values_add.  The rest runs on the engine's thread.
+ */
+#ifndef POSTBAG_SRC_VALUES_H
+#define POSTBAG_SRC_VALUES_H
+
+#include "engine/value_pause.h"
+#include "engine/value_queue.h"
+#include "sender/sender.h"
+
+struct values {
+    struct sender *sender;
+    struct value_queue queue;
+    struct value_pause pause;
+    /* The error that a new value gets, or OK if values are taken. */
+    atomic_int refusal;
+    atomic_int has_logged_no_qos0;
+    struct log_limit rejections;
+
+    /* The bytes of the values that may not have left yet. */
+    uint32_t in_flight;
+    /* The part of in_flight that was sent before stored message number `nth`. */
+    struct {
+        uint32_t bytes;
+        uint64_t nth;
+    } ahead;
+    int64_t next_us; /* no value is sent before this time */
+    int64_t poll_us; /* when the transport's progress may be read again */
+    int64_t due_us;  /* when the next step is due */
+};
+
+void postbag__values_init(struct values *v, struct sender *sender);
+/* Implements postbag_publish_live. */
+POSTBAG_CHECK int postbag__values_add(
+    struct values *v, const struct postbag_message *from);
+/* Sends or drops the waiting values.  Call it after the stored messages' turn. */
+void postbag__values_step(struct values *v, int is_stopping);
+
+void postbag__values_link_up(struct values *v, int64_t now_us);
+/* Call when the connection has ended.  Returns 1 if a value may be the cause, so
+ * that no stored message must be blamed. */
+int postbag__values_link_down(
+    struct values *v, int64_t now_us, enum suspicion_end end);
+/* Drops the waiting values, and gives new ones the error `refusal`. */
+void postbag__values_refuse(struct values *v, int refusal);
+
+#endif
