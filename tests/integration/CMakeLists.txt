@@ -36,7 +36,7 @@ add_subdirectory(card)
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
 list(REMOVE_ITEM tests days upgrade examples mainloop others pasted paths
-  c_recipes real_brokers starter starter_product)
+  c_recipes existing_firmware real_brokers starter starter_product)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -129,6 +129,10 @@ if(TARGET postbag_starter AND TARGET postbag_cli AND POSTBAG_INSTALL
   postbag_label(prove package_starter cross_starter)
   set_tests_properties(package_starter cross_starter PROPERTIES PROCESSORS 3)
   set_tests_properties(cross_starter PROPERTIES RESOURCE_LOCK "armhf;cross")
+endif()
+if(TARGET postbag_cli AND POSTBAG_INSTALL AND NOT POSTBAG_SANITIZE)
+  postbag_add_process_test(integration_existing_firmware
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_existing_firmware.py)
 endif()
 if(TARGET postbag_example_mainloop)
   postbag_add_process_test(integration_mainloop

@@ -45,7 +45,10 @@ static int end_transaction(int failed)
 static int store_reading(int total_wh)
 {
     struct postbag_id id;
-    char uuid[37], sql[100], json[100], topic[TOPIC_BYTES];
+    char uuid[37];
+    char sql[100];
+    char json[100];
+    char topic[TOPIC_BYTES];
 
     if (postbag_id_new(postbag_linux_port(), &id))
         return POSTBAG_EIO;
