@@ -13,7 +13,8 @@ To freeze a release, that is, to save its files for these tests:
      and sample needs a name that no other release uses.
    - The folder `client`, with its clients in libraries.tar.gz, and a program
      for each.
-   - The folder `backend`, as test_backend.py describes.
+   - The folder `backend`, as test_backend.py describes, if the back end stores
+     something new.
    - The files that `postbag setup` writes, as test_setup.py describes.
    - starter.tar.gz, with boards/starter.
 2. Add the release to the tests:

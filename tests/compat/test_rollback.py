@@ -935,7 +935,8 @@ class BackEnd(Case):
 # This table repeats a class for the earlier releases. A row has the oldest of
 # these, and then those that also run without POSTBAG_PROVE=1.
 EARLIER = {
-    BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"]),
+    BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0",
+                        "0.9.0"]),
     DiscardedRows: ("0.7.0", ["0.7.0"]),
     DiscardedTopic: ("0.5.0", []),
     DropOldest: ("0.3.0", ["0.3.0"]),
@@ -945,6 +946,7 @@ EARLIER = {
     Losses: ("0.3.0", []),
     ManyDeadLetters: ("0.6.0", []),
     NameAndReason: ("0.7.0", []),
+    Paced: ("0.9.0", []),
     Parked: ("0.4.0", ["0.4.0", "0.5.0"]),
     Receipts: ("0.2.0", []),
     Resend: ("0.6.0", ["0.6.0"]),

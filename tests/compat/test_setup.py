@@ -12,8 +12,8 @@ Release 0.5.0 wrote these files, and read each of them without a warning:
 Release 0.6.0 wrote the same files, whose names end in -060. It also wrote
 setup-certificate.ini, with --name '${certificate}' and --mqtt-version 3.1.1.
 
-Release 0.7.0 wrote setup-remote.ini, with --remote. Those of 0.8.0 and 0.9.0
-end in -080 and -090.
+Release 0.7.0 wrote setup-remote.ini, with --remote. Those of later releases
+end in their numbers, such as -080.
 
 The tests change only paths, addresses, two long delays, and the times for
 which command ids and messages are kept.
@@ -247,6 +247,10 @@ class Remote080(Remote):
 
 class Remote090(Remote):
     suffix = "-090"
+
+
+class Remote091(Remote):
+    suffix = "-091"
 
 
 class Certificate(Case):

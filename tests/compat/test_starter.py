@@ -74,6 +74,10 @@ class Starter090(Starter):
     version, suffix = "0.9.0", "-090"
 
 
+class Starter091(Starter):
+    version, suffix = "0.9.1", "-091"
+
+
 if __name__ == "__main__":
     rig.need("cmake", "mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

@@ -443,6 +443,19 @@ class State090(Case):
         self.assertEqual(reply.property("id").replace("-", ""), reply_id.hex())
 
 
+class State091(Case):
+    def test_two_stored_crashes_end_the_command(self):
+        db = self.open("crashed.db")
+        db.run("UPDATE inbox SET consumer = 'app'")  # the test gateway's name
+        gateway = self.gateway(self.broker().uri(), "commands=gw/gw1/cmd/#")
+        rig.wait_for(lambda: db.value("SELECT state FROM inbox") != "due",
+                     "the command ends")
+        self.assertEqual(gateway.end(), 0)
+        self.assertEqual(db.rows("SELECT state, attempts FROM inbox"),
+                         [("dead", 2)])
+        self.assertEqual(db.value("SELECT count(*) FROM effect"), 0)
+
+
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

@@ -326,6 +326,9 @@ class Long(workers.Case):
     def test_workers_of_0_9_0_and_of_this_version_share_a_database(self):
         self.share_database("0.9.0")
 
+    def test_workers_of_0_9_1_and_of_this_version_share_a_database(self):
+        self.share_database("0.9.1")
+
     def share_database(self, version):
         def start_next():
             if len(running) == 1:
