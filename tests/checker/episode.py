@@ -268,6 +268,7 @@ class Episode:
             set(world.commanded) - world.excused,
             world.devices[0].stored_by_relay))
         for relay in world.relays:
+            self._record(model.wrong_values(relay.proxy.values))
             view = self._view(relay, reported=True)
             for rule in model.AT_THE_END:
                 self._record(rule(view))

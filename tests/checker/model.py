@@ -811,6 +811,19 @@ def wait_bound(view, is_refused):
             + len(backlog) / SLOWEST_RATE)
 
 
+@rule(1, "a live value is repeated, overtaken or not bare")
+def wrong_values(values):
+    """`values` is Proxy.values.  A payload starts with its process's id and a
+    rising number."""
+    last = {}
+    for first, properties, payload in values:
+        process, number = map(int, payload.split()[:2])
+        # The low bits of the first byte are DUP, the QoS and RETAIN.
+        if first & 15 or properties or number <= last.get(process, 0):
+            yield f"value {number} of process {process}"
+        last[process] = number
+
+
 @rule(4, "an allowed message waits too long for refused ones")
 def kept_waiting(view, found):
     """Yields each message that is still waiting, according to the Waits in

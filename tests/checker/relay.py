@@ -31,6 +31,8 @@ class Relay:
         self.applied = {}
         self.sections = {}  # settings of the [forward] and [consumer] sections
         self.environment = {}
+        # A program that replaces the gateway's `postbag` for this relay.
+        self.program = None
         self.process = None
         # Whether the running process started as a standby.  Its configuration
         # file then has the suffix .standby.
@@ -83,9 +85,11 @@ class Relay:
         self._wait_started(0)
 
     def _spawn(self, ini):
-        return rig.Process(self.folder, f"{self.name}.{time.time():.3f}",
-                           [*self.device.command, "relay", "--config", ini],
-                           self.environment)
+        *prefix, program = self.device.command
+        return rig.Process(
+            self.folder, f"{self.name}.{time.time():.3f}",
+            [*prefix, self.program or program, "relay", "--config", ini],
+            self.environment)
 
     def take_over(self, kill, inherits):
         """Starts a standby and stops the running relay.  With `inherits`, the

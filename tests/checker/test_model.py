@@ -64,6 +64,14 @@ class Controls(unittest.TestCase):
             {rule.__name__ for rule in model.AT_THE_END if rule(self.view())},
             set(rules))
 
+    def test_live_values_must_be_bare_and_ascend_in_each_process(self):
+        good = [(0x30, [], b"7 1 .."), (0x30, [], b"7 5 .."),
+                (0x30, [], b"8 1 ..")]
+        self.assertFalse(model.wrong_values(good))
+        for bad in ((0x30, [], b"7 5 .."), (0x32, [], b"7 6 .."),
+                    (0x30, [(0x26, ("id", "1"))], b"7 6 ..")):
+            self.assertTrue(model.wrong_values([*good, bad]))
+
     def test_delivered_message_must_be_kept_for_keep_s(self):
         self.trail.options = [(0, {**OPTIONS, "keep_s": 5})]
         sent_at = self.send(self.put()).at

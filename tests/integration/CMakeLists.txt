@@ -16,6 +16,17 @@ if(NOT POSTBAG_SANITIZE)
   target_link_libraries(test_killpoint PRIVATE postbag_build ${CMAKE_DL_LIBS})
 endif()
 
+# The command, with a thread that publishes live values as firmware would.
+if(TARGET postbag_cli)
+  add_executable(test_live_command ${support}/value_feed.c
+    ${PROJECT_SOURCE_DIR}/src/cli/main.c ${PROJECT_SOURCE_DIR}/src/cli/paho_hooks.c)
+  target_link_libraries(test_live_command PRIVATE postbag_cli_parts
+    ${CMAKE_DL_LIBS} postbag_build)
+  foreach(call SSL_read postbag_start postbag_close)
+    target_link_options(test_live_command PRIVATE LINKER:--wrap=${call})
+  endforeach()
+endif()
+
 add_executable(test_putter ${support}/putter.c)
 target_link_libraries(test_putter PRIVATE postbag_linux postbag postbag_build)
 
@@ -27,7 +38,7 @@ target_link_libraries(test_ids PRIVATE postbag_linux postbag postbag_build)
 function(postbag_add_process_test name script)
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${script} ${ARGN})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1400
-    ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support;PYTHONDONTWRITEBYTECODE=1;POSTBAG_BUILD=${CMAKE_CURRENT_BINARY_DIR};POSTBAG_SANITIZE=${POSTBAG_SANITIZE};LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/contract/transport/paho_leaks.supp:print_suppressions=0;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;POSTBAG_PUTTER=$<TARGET_FILE:test_putter>;POSTBAG_IDS=$<TARGET_FILE:test_ids>;POSTBAG_KILLPOINT=$<$<TARGET_EXISTS:test_killpoint>:$<TARGET_FILE:test_killpoint>>;POSTBAG_COMMAND=$<$<TARGET_EXISTS:postbag_cli>:$<TARGET_FILE:postbag_cli>>")
+    ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support;PYTHONDONTWRITEBYTECODE=1;POSTBAG_BUILD=${CMAKE_CURRENT_BINARY_DIR};POSTBAG_SANITIZE=${POSTBAG_SANITIZE};LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/contract/transport/paho_leaks.supp:print_suppressions=0;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;POSTBAG_PUTTER=$<TARGET_FILE:test_putter>;POSTBAG_IDS=$<TARGET_FILE:test_ids>;POSTBAG_KILLPOINT=$<$<TARGET_EXISTS:test_killpoint>:$<TARGET_FILE:test_killpoint>>;POSTBAG_LIVE_COMMAND=$<$<TARGET_EXISTS:test_live_command>:$<TARGET_FILE:test_live_command>>;POSTBAG_COMMAND=$<$<TARGET_EXISTS:postbag_cli>:$<TARGET_FILE:postbag_cli>>")
 endfunction()
 
 add_subdirectory(card)
@@ -46,7 +57,7 @@ if(NOT TARGET postbag_cli OR NOT TARGET postbag_example_sensors)
   list(REMOVE_ITEM tests sensors)
 endif()
 if(NOT TARGET postbag_cli)
-  list(REMOVE_ITEM tests application_data)
+  list(REMOVE_ITEM tests application_data live_values)
 endif()
 if(NOT POSTBAG_WITH_TLS OR NOT TARGET postbag_cli)
   list(REMOVE_ITEM tests radio routes routes_long)

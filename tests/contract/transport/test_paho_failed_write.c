@@ -100,6 +100,52 @@ CASE(test_failed_write_is_harmless_with_mqtt_3_1_1)
     expect_no_double_free(*state, 4);
 }
 
+/* Paho counts its allocations, unless it was built with PAHO_HIGH_PERFORMANCE. */
+extern size_t *Heap_get_info(void) __attribute__((weak));
+
+static size_t pahos_heap(void)
+{
+    return Heap_get_info == NULL ? 0 : *Heap_get_info();
+}
+
+static int send_value(struct rig *rig)
+{
+    const struct postbag_frame f = {
+        .topic = "rig/live", .payload = "value", .payload_len = 5};
+    return rig->transport->ops->send_qos0(rig->transport, &f);
+}
+
+static void expect_value_is_freed_once(struct rig *rig, uint32_t mqtt_version)
+{
+    size_t heap[3];
+    rig->config.mqtt_version = mqtt_version;
+    for (unsigned i = 0; i < 3; i++) {
+        rig_up(rig);
+        MQTTAsync_setTraceCallback(on_trace);
+        assert_int_equal(send_value(rig), POSTBAG_OK);
+        assert_true(broker_wait(rig->broker, "qos=0", i + 1));
+        is_failing = 1;
+        assert_int_equal(send_value(rig), POSTBAG_OK);
+        assert_true(recorder_wait(&rig->r, &rig->r.losts, i + 1));
+        rig_disconnect(rig, 1);
+        is_failing = 0;
+        heap[i] = pahos_heap();
+    }
+    assert_int_equal(heap[2], heap[1]);
+    assert_int_equal(rig->r.settled, 0);
+    assert_int_equal(double_frees, 0);
+}
+
+CASE(test_value_is_freed_once_after_a_failed_write_with_mqtt_5)
+{
+    expect_value_is_freed_once(*state, 5);
+}
+
+CASE(test_value_is_freed_once_after_a_failed_write_with_mqtt_3_1_1)
+{
+    expect_value_is_freed_once(*state, 4);
+}
+
 CASE(test_firmware_that_defines_writev_needs_no_store)
 {
     has_guard = 1;

@@ -8,7 +8,8 @@ file(GLOB memdisk CONFIGURE_DEPENDS ../../support/memdisk*.c)
 add_library(postbag_sim STATIC
   acl.c backend.c model.c broker.c episode.c firmware.c invariants.c
   invariants_acl.c invariants_crashes.c invariants_rows.c observer.c marks.c
-  operator.c port.c process.c replies.c stranger.c trials.c wire.c world.c ${memdisk})
+  operator.c port.c process.c replies.c stranger.c trials.c values.c wire.c world.c
+  ${memdisk})
 target_include_directories(postbag_sim PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/support)
 target_link_libraries(postbag_sim PRIVATE postbag postbag_build)

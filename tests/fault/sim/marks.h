@@ -110,7 +110,9 @@
     X(PURGED_BY_AGE, "a delivered message was purged after keep_s") \
     X(REPLY_KEPT, "a reply was seen waiting for room") \
     X(REPLIED_DEAD, "a dead command was answered") \
-    X(DEAD_OF_CRASHES, "a command was seen dead after two crashes")
+    X(DEAD_OF_CRASHES, "a command was seen dead after two crashes") \
+    X(VALUE_SENT, "a live value was sent") \
+    X(VALUE_FORBIDDEN, "the broker hung up on a live value")
 
 enum sim_event {
 #define SIM_EVENT_FAULT(name, rate, text) name,

@@ -8,6 +8,7 @@
 #include "memdisk.h"
 #include "postbag/admin.h"
 #include "postbag/slow.h"
+#include "values.h"
 #include "world.h"
 
 /* ---- switching between processes ---- */
@@ -314,6 +315,8 @@ void process_step(struct process *p)
     struct process *before = process_enter(p);
     int64_t began_us = w->now_us;
     int64_t next_us = 0;
+
+    values_publish(p);
     int err = postbag_step(p->bag, &next_us);
 
     process_leave(w, before);

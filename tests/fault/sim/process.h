@@ -46,6 +46,8 @@ struct process {
     int64_t next_us;   /* when the relay must be stepped next */
     int64_t work_us;   /* when the handlers must run next */
     unsigned spins;
+    /* The numbers of the last live value that was accepted, and that was sent. */
+    uint64_t values_accepted, value_sent;
     /* The number of calls into this process that have not returned. A killed
      * process is freed only when this is 0. */
     int depth;

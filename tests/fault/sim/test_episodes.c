@@ -137,6 +137,25 @@ PLAIN_CASE(test_invariants_hold_when_the_acl_denies_topics)
     run_acl(__func__, tune_acl, 600001, 5);
 }
 
+static void tune_values(struct params *p, struct rng *l)
+{
+    static const unsigned forbidden[] = {0, 10, 100, 1000};
+
+    if (rng_chance(l, 400))
+        tune_all_denials(p, l);
+    p->values = rng_chance(l, 500) ? 1000 : 100;
+    p->forbidden_values = forbidden[rng_below(l, 4)];
+}
+
+PLAIN_CASE(test_invariants_hold_when_live_values_flow)
+{
+    (void)trials_run(&(struct trials){.test = __func__,
+        .tune = tune_values,
+        .first_seed = 900001,
+        .episodes = 12,
+        .marks = {VALUE_FORBIDDEN, SIM_EVENTS}});
+}
+
 PLAIN_CASE(test_invariants_hold_when_the_broker_denies_topics_in_random_ways)
 {
     run_acl(__func__, tune_all_denials, 800001, 5);

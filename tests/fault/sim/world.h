@@ -76,6 +76,9 @@ struct params {
     unsigned crashes;
     /* If set, keep_s passes at the end, and the log must then be purged. */
     int outlives_keep_s;
+    /* Before how many of 1000 steps of a relay its firmware publishes a live value.
+     * The broker hangs up on forbidden_values of 1000, also after the faults end. */
+    unsigned values, forbidden_values;
     struct postbag_config config;
     /* The options of every consumer, unless struct_size is 0. */
     struct postbag_consumer_options consumer;

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: MIT
+"""Tests live values with Paho and real brokers.  The relay runs from the file
+of `postbag setup --remote`, with a thread that publishes values."""
+import configparser
+import hashlib
+import os
+import re
+import subprocess
+import time
+
+import rig
+
+TOPIC = "live/gw1/power"
+TEN_A_SECOND, FLOOD = 100_000, 1000  # microseconds between two values
+
+
+class LiveValues(rig.Case):
+    def relay(self, uri, gap_us, **mqtt):
+        path = os.path.join(self.folder, "gateway.ini")
+        self.run_dir = os.path.join(self.folder, "run")
+        os.mkdir(self.run_dir)
+        subprocess.run(
+            [rig.COMMAND, "setup", uri.replace("tcp:", "mqtt:"), "--offline",
+             "--remote", "--name=gw1", f"--db={self.db_path}",
+             f"--config={path}"], check=True, capture_output=True)
+        ini = configparser.ConfigParser(interpolation=None)
+        ini.read(path, "utf-8")
+        ini["postbag"].update(run_dir=self.run_dir, start_jitter_ms="1")
+        ini["mqtt"].update(mqtt)
+        with open(path, "w", encoding="utf-8") as file:
+            ini.write(file)
+        return self.keep(rig.Process(
+            self.folder, "relay",
+            [os.environ["POSTBAG_LIVE_COMMAND"], "relay", "--config", path],
+            {"POSTBAG_TEST_VALUES": f"{gap_us} 20 {TOPIC}"}))
+
+    def command(self, *words):
+        return subprocess.run(
+            [rig.COMMAND, *words, self.db_path, "--run-dir", self.run_dir],
+            capture_output=True, text=True, check=False)
+
+    def files(self):
+        """The time and content of each file of the database, except that of
+        SQLite's shared memory, where each reader leaves a mark."""
+        found = {}
+        for entry in os.scandir(self.folder):
+            if entry.name.startswith("gw.db") and entry.name != "gw.db-shm":
+                with open(entry, "rb") as file:
+                    found[entry.name] = (entry.stat().st_mtime_ns,
+                                         hashlib.sha256(file.read()).digest())
+        return found
+
+    @staticmethod
+    def await_values(watcher, count):
+        goal = len(watcher.messages()) + count
+        rig.wait_long(lambda: len(watcher.messages()) >= goal,
+                      "values arrive", lambda: len(watcher.messages()))
+
+    def check_plain_values(self, **mqtt):
+        broker = self.broker()
+        watcher = self.subscriber(broker, topic="live/#")
+        relay = self.relay(broker.uri(), FLOOD, **mqtt)
+        self.await_values(watcher, 200)
+        self.assertEqual(relay.end(), 0)
+        numbers = [int(text.split()[1]) for text in watcher.payloads()]
+        self.assertEqual(numbers, sorted(set(numbers)))
+        for message in watcher.messages():
+            self.assertRegex(message.payload, r"^\d+ \d+ \.+$")
+            self.assertEqual((message.topic, message.properties), (TOPIC, ""))
+        self.assertEqual(
+            set(re.findall(rf"PUBLISH from gw1 \((.*), m\d+, '{TOPIC}'",
+                           broker.err())), {"d0, q0, r0"})
+        self.assertEqual(broker.err().count(" as gw1"), 1)
+
+    def test_values_arrive_bare_and_in_order_with_mqtt_5(self):
+        self.check_plain_values()
+
+    def test_values_arrive_bare_and_in_order_with_mqtt_3_1_1(self):
+        self.check_plain_values(mqtt_version="4")
+
+    def test_values_write_nothing_to_the_database(self):
+        broker = self.broker()
+        watcher = self.subscriber(broker, topic="live/#")
+        relay = self.relay(broker.uri(), TEN_A_SECOND)
+        self.await_values(watcher, 1)
+        # The start has writes of its own, so wait for a quiet second.
+        before, deadline = None, time.monotonic() + rig.WAIT_S
+        while before != self.files():
+            self.assertLess(time.monotonic(), deadline)
+            before = self.files()
+            self.await_values(watcher, 10)
+        self.await_values(watcher, 600 if rig.FULL else 20)
+        self.assertIn("gw.db-wal", before)
+        self.assertEqual(self.files(), before)
+        self.assertTrue(relay.is_running())
+
+    def test_values_push_out_no_message_of_an_absent_subscriber(self):
+        broker = self.keep(rig.DefaultBroker(
+            self.folder, lines=["max_queued_messages 100"]))
+        server = broker.client("mosquitto_sub", "-c", "-i", "server", "-t", "#")
+        subprocess.run([*server, "-E"], check=True, timeout=rig.WAIT_S)
+        watcher = self.subscriber(broker, topic="live/#")
+        self.relay(broker.uri(), TEN_A_SECOND if rig.FULL else FLOOD)
+        database, sales = self.database(), [f"sale{n}" for n in range(20)]
+        for sale in sales:
+            self.await_values(watcher, 30)
+            database.put(sale, topic="gw/gw1/evt/sale")
+        broker.wait_err(", 'gw/gw1/evt/sale'", len(sales))
+        returned = self.keep(rig.Process(
+            self.folder, "server", ["stdbuf", "-oL", *server]))
+        returned.wait_out(sales[-1])
+        self.assertEqual(re.findall(r"(?m)^sale\d+$", returned.out()), sales)
+
+    def test_dropped_values_are_counted_but_are_no_finding(self):
+        broker = self.broker()
+        watcher = self.subscriber(broker, topic="live/#")
+        self.relay(broker.uri(), FLOOD)
+        self.await_values(watcher, 1)
+        subprocess.run([rig.COMMAND, "pause", self.db_path],
+                       check=True, capture_output=True)
+        rig.wait_for(lambda: self.dropped() >= 100, "values are dropped")
+        subprocess.run([rig.COMMAND, "resume", self.db_path],
+                       check=True, capture_output=True)
+        self.await_values(watcher, 10)
+        rig.wait_for(lambda: self.command("check").returncode == 0,
+                     "check is content")
+        self.assertGreaterEqual(self.dropped(), 100)
+
+    def dropped(self):
+        found = re.search(r"postbag_live_dropped_total\{.*\} (\d+)",
+                          self.command("metrics").stdout)
+        return int(found[1]) if found else 0
+
+    def test_broker_that_hangs_up_on_a_value_costs_no_message(self):
+        """The mock hangs up on a forbidden topic, as RabbitMQ does."""
+        broker = self.fake_broker("closetopic=live/", "ackdelay=5")
+        relay = self.relay(broker.uri(), FLOOD)
+        database = self.database()
+        database.put_many(0, 50)
+        relay.wait_err(f"a live value on {TOPIC} may have caused")
+        relay.wait_err("live values pause for 10 s")
+        rig.wait_for(lambda: self.live_state().get("delivered") == "50",
+                     "every message is delivered")
+        self.assertEqual(database.value("SELECT count(*) FROM outbox_held"), 0)
+        if rig.FULL:
+            relay.wait_err("live values pause for 20 s")
+
+
+if __name__ == "__main__":
+    rig.main()
