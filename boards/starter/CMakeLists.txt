@@ -10,7 +10,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(POSTBAG_SOURCE)
   add_subdirectory(${POSTBAG_SOURCE} postbag)
 else()
-  find_package(postbag 0.8 CONFIG)
+  find_package(postbag 0.10 CONFIG)
   if(NOT postbag_FOUND)
     message(FATAL_ERROR "Install Postbag, or set POSTBAG_SOURCE.  For a cross build, "
       "run Postbag's port/dist/sdk, and use its toolchain file in a new build folder.")
@@ -23,14 +23,19 @@ add_compile_options(-Wall -Wextra)
 # A 32-bit CPU needs these for large files and for dates after 2038.
 add_compile_definitions(_FILE_OFFSET_BITS=64 _TIME_BITS=64)
 
-# This part has no drivers, threads or network, so the tests run anywhere.
-add_library(logic STATIC src/commands.c src/db.c src/schema.c src/sensors.c
+# This part has no drivers or network, so the tests run anywhere.
+add_library(logic STATIC
+  src/commands.c
+  src/db.c
+  src/dosing.c
+  src/schema.c
+  src/sensors.c
   src/settings.c)
 target_include_directories(logic PUBLIC src)
-target_link_libraries(logic PUBLIC postbag::linux postbag::postbag)
+target_link_libraries(logic PUBLIC postbag::linux postbag::postbag Threads::Threads)
 
 add_executable(firmware src/main.c src/hardware.c src/sampling.c src/watchdog.c)
-target_link_libraries(firmware PRIVATE logic postbag::paho Threads::Threads)
+target_link_libraries(firmware PRIVATE logic postbag::paho)
 
 configure_file(firmware.service.in firmware.service @ONLY)
 install(TARGETS firmware DESTINATION bin)
@@ -44,7 +49,12 @@ if(FIRMWARE_TESTS)
   enable_testing()
   add_library(fixture OBJECT tests/fixture.c)
   target_link_libraries(fixture PUBLIC logic ${CMOCKA})
-  foreach(name commands schema sensors settings)
+  foreach(name
+      commands
+      dosing
+      schema
+      sensors
+      settings)
     add_executable(test_${name} tests/test_${name}.c)
     target_link_libraries(test_${name} PRIVATE fixture)
     add_test(NAME ${name} COMMAND test_${name})

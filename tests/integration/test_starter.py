@@ -211,6 +211,10 @@ class Readme(Copy):
         self.reader.run("test -x build/bin/postbag")
         self.reader.follow(
             pages.section(text, "## Run it against the back end"))
+        self.reader.commands(pages.only_block(
+            README, "## An action that happens at most once", "sh"))
+        self.reader.run(f"{BUILD} && {TEST}")
+        self.reader.run("! grep -q evt/dose build/bin/firmware")
 
 
 if __name__ == "__main__":

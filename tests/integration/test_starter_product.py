@@ -85,7 +85,7 @@ DIFFERENT = (WITH_DB, ("main.c", "block_signals(&signals);", """
         char *sql = sqlite3_mprintf("SELECT * FROM day%d", i);
 
         sprintf(large, "%*d", 100000 + i, i);
-        db_end(w, postbag_begin(w) || 1);
+        db_end(w, postbag_begin(w) || i >= 0);
         db_end(w, postbag_begin(w) || db_run(w, "SELECT price", NULL, NULL));
         db_end(w, postbag_begin(w) || db_run(w, "SELECT stock", NULL, NULL));
         db_end(w, postbag_begin(w) || postbag_put_text(w, "audit", large));
@@ -249,7 +249,7 @@ class Fallback(WithUpdate):
             self.assertEqual(self.ask("valve", open=False), "accepted")
         self.assertEqual(self.db.rows("SELECT * FROM leak_test"), [(1, 7)])
         self.assertEqual(self.db.value("SELECT value FROM setting"), 72)
-        self.assertEqual(self.db.value("PRAGMA user_version"), 2)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
 
     def test_fallback_to_the_starter_of_070_and_forward_again(self):
         self.fall_back_and_forward_again("0.7.0")
@@ -260,8 +260,11 @@ class Fallback(WithUpdate):
     def test_fallback_to_the_starter_of_090_and_forward_again(self):
         self.fall_back_and_forward_again("0.9.0")
 
+    def test_fallback_to_the_starter_of_091_and_forward_again(self):
+        self.fall_back_and_forward_again("0.9.1")
+
     def test_released_starter_runs_on_a_new_database(self):
-        shutil.unpack_archive(RELEASED / "0.9.0/starter.tar.gz", self.folder)
+        shutil.unpack_archive(RELEASED / "0.9.1/starter.tar.gz", self.folder)
         self.connect()
         self.use_tables(self.starter, 70)
         released = self.build(Path(self.folder, "boards/starter/src"))
@@ -275,7 +278,7 @@ class Fallback(WithUpdate):
             self.db.run(f"UPDATE {table} SET note = 'kept'")
         self.use_tables(self.starter, 71)
         self.use_tables(self.update, 72)
-        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
         for table in tables:
             self.assertEqual(
                 self.db.rows(f"SELECT DISTINCT note FROM {table}"),
@@ -289,14 +292,14 @@ class Product(WithUpdate):
         firmware = self.start(self.update)
         self.assertEqual(firmware.popen.wait(rig.WAIT_S), 1)
         self.assertIn("table access already exists", firmware.err())
-        self.assertEqual(self.db.value("PRAGMA user_version"), 2)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
         self.assertEqual(self.systemd.said, [])
         self.db.run("DROP TABLE access")
         self.start(self.update)
         self.systemd.wait_feeds(1)
         self.assertEqual(self.systemd.said[0], "READY=1")
         self.assertFalse(self.db.rows("PRAGMA table_info(leak_test)"))
-        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
 
     def test_foreign_keys_hold_in_the_firmware_and_in_handlers(self):
         self.connect()
@@ -413,8 +416,8 @@ class Product(WithUpdate):
         with contextlib.suppress(subprocess.TimeoutExpired):
             firmware.popen.wait(2)
         feeds = self.systemd.feeds()
-        # Both sensors time out, and so does the main loop after its probe.
-        firmware.wait_err("cannot store", 3, 2 * rig.WAIT_S)
+        # The three threads time out, and the main loop does after its probe.
+        firmware.wait_err("cannot store", 4, 2 * rig.WAIT_S)
         self.assertEqual(self.systemd.feeds(), feeds)
         firmware.signal(signal.SIGABRT)  # as systemd does
         self.assertEqual(firmware.popen.wait(rig.WAIT_S), -signal.SIGABRT)

@@ -25,6 +25,9 @@ static const char *const migrations[] = {
      " WITHOUT ROWID"),
     /* 2: A migration that is no longer needed stays empty, and keeps its number. */
     "",
+    /* 3: An order stays only until its result is in the outbox. */
+    ("CREATE TABLE dose(number INTEGER PRIMARY KEY, command TEXT,"
+     " litres INTEGER, boot TEXT, deadline_ms INTEGER, state TEXT)"),
 };
 enum { MIGRATIONS = sizeof(migrations) / sizeof(migrations[0]) };
 

@@ -3,10 +3,13 @@
 
 #include <postbag/admin.h>
 #include <postbag/linux.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "commands.h"
 #include "schema.h"
+
+enum { ID_SIZE = 24 };
 
 static int execute(void *db, const char *sql)
 {
@@ -53,12 +56,39 @@ const char *last_message(struct postbag_writer *w)
         w, "SELECT topic || ' ' || payload FROM outbox ORDER BY seq DESC");
 }
 
+/* Gives a command its row in the inbox, and returns that row's number. */
+static int64_t receive(struct postbag_writer *w, char id[ID_SIZE])
+{
+    const struct postbag_port *port = postbag_linux_port();
+    sqlite3 *db = postbag_writer_db(w);
+    sqlite3_stmt *s;
+    uint8_t boot[16];
+
+    (void)snprintf(
+        id, ID_SIZE, "%s", query(w, "SELECT count(*) + 1 FROM inbox"));
+    assert_int_equal(port->boot_id(port->ctx, boot), 0);
+    assert_int_equal(
+        sqlite3_prepare_v2(db,
+            "INSERT INTO inbox(consumer, source, id, state, received_ms, boot)"
+            " VALUES ('commands', '', ?1, 'due', 0, ?2)",
+            -1, &s, NULL),
+        0);
+    sqlite3_bind_text(s, 1, id, -1, SQLITE_STATIC);
+    sqlite3_bind_blob(s, 2, boot, sizeof(boot), SQLITE_STATIC);
+    assert_int_equal(sqlite3_step(s), SQLITE_DONE);
+    sqlite3_finalize(s);
+    return sqlite3_last_insert_rowid(db);
+}
+
 enum postbag_outcome command(
     struct postbag_writer *w, const char *name, const char *payload)
 {
+    char id[ID_SIZE];
+    const int64_t arrival = receive(w, id);
     const struct postbag_command cmd = {.struct_size = sizeof(cmd),
-        .id = "1",
-        .id_len = 1,
+        .arrival = arrival,
+        .id = id,
+        .id_len = strlen(id),
         .name = name,
         .payload = payload,
         .payload_len = strlen(payload),

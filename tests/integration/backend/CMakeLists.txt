@@ -35,6 +35,9 @@ endforeach()
 postbag_add_process_test(backend_overload_status ${test}_overload.py
   Workers.test_status_reports_a_slow_worker)
 postbag_label(prove backend_overload_status)
+postbag_add_process_test(backend_tank ${test}_tank.py Sqlite)
+postbag_add_process_test(backend_tank_postgresql ${test}_tank.py Postgresql)
+postbag_label(prove backend_tank_postgresql)
 postbag_add_process_test(backend_sizing ${test}_sizing.py)
 postbag_add_process_test(backend_properties ${test}_properties.py)
 postbag_add_process_test(backend_properties_paho2

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: MIT
+"""Tests the starter's handler for the server with repeated and odd
+messages."""
+import json
+import runpy
+import sqlite3
+import unittest
+
+import backend
+import rig
+from postbag_backend import Message
+from postbag_backend.testing import deliver
+
+SERVER = backend.ROOT / "boards/starter/server"
+TABLES = (SERVER / "tables.sql").read_text("utf-8")
+handle = runpy.run_path(str(SERVER / "tank.py"))["handle"]
+
+
+def result(gateway="gw1", **changes):
+    return Message(gateway, f"gw/{gateway}/evt/dose", {}, json.dumps(
+        {"command": "a", "litres": 5, "result": "done", **changes}).encode())
+
+
+class Sqlite(unittest.TestCase):
+    def setUp(self):
+        self.db = sqlite3.connect(":memory:")
+        self.addCleanup(self.db.close)
+        self.db.executescript(TABLES)
+
+    def results(self):
+        return self.db.execute("SELECT gateway, command, litres, result"
+                               " FROM dose_result ORDER BY 1, 2").fetchall()
+
+    def test_repeat_is_stored_once_and_a_contradiction_is_an_error(self):
+        deliver(handle, self.db, result(), result())
+        for other in result(result="not started"), result(litres=6):
+            with self.assertRaisesRegex(ValueError, "another result"):
+                deliver(handle, self.db, other)
+        self.assertEqual(self.results(), [("gw1", "a", 5, "done")])
+
+    def test_gateway_writes_only_its_own_results(self):
+        odd = "'); DROP TABLE dose_result; -- ? %s"
+        forged = result("gw2", command=odd, result="interrupted")
+        forged.payload = forged.payload.replace(b"{", b'{"gateway":"gw1",')
+        deliver(handle, self.db, forged, result(command=odd))
+        self.assertEqual(self.results(), [("gw1", odd, 5, "done"),
+                                          ("gw2", odd, 5, "interrupted")])
+
+    def test_invalid_result_is_an_error(self):
+        for message in (
+                *(result(litres=x) for x in (0, -1, 5.5, "5", True, None)),
+                *(result(result=x) for x in ("begun", ["done"], None)),
+                *(result(command=x) for x in (1, None, {})),
+                *(Message("gw1", "gw/gw1/evt/dose", {}, x)
+                  for x in (b"", b"\xff", b"[]", b"{}", b"null"))):
+            with self.assertRaises(ValueError, msg=message):
+                deliver(handle, self.db, message)
+        self.assertEqual(self.results(), [])
+
+    def test_other_messages_are_kept_with_their_time(self):
+        time = {"time": "2026-03-01T04:00:00Z"}
+        deliver(handle, self.db, Message("gw1", "gw/gw1/x", time, b"\xff"),
+                Message("gw1", "gw/gw1/y/evt/dose", {}, b""))
+        self.assertEqual(self.db.execute(
+            "SELECT topic, time = '2026-03-01T04:00:00+00:00', payload"
+            " FROM tank_message ORDER BY topic").fetchall(),
+            [("gw/gw1/x", True, b"\xff"), ("gw/gw1/y/evt/dose", None, b"")])
+
+
+class Postgresql(Sqlite):
+    def setUp(self):
+        server = backend.empty_postgresql()
+        import psycopg
+        self.db = self.enterContext(psycopg.connect(server.url()))
+        self.db.execute(TABLES)
+
+
+if __name__ == "__main__":
+    rig.main()

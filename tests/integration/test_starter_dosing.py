@@ -1,0 +1,378 @@
+# SPDX-License-Identifier: MIT
+"""Tests that the starter doses at most once, and that its handler on the
+server gets one true result for each order. The broker and the back end are
+real. Each order has another amount, by which the motor's log identifies it."""
+import json
+import shutil
+import subprocess
+import sys
+import time
+import uuid
+from pathlib import Path
+
+import pages
+import rig
+import test_starter_product as product
+from test_disk_full import Volume, need_mounts
+from test_pasted import BACKEND, LINK, PYTHONPATH
+
+SERVER = Path(pages.ROOT, "boards/starter/server")
+PROBE = (f"{rig.HERE}/dose_probe.c", *(f"-Wl,--wrap={name}" for name in (
+    "db_run", "postbag_end", "hardware_dose", "hardware_stop_dose")))
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
+# For a kill at each step: the result, and all that the motor has done.
+WHOLE = ["on", "whole"]
+STEPS = {"handler": ("done", WHOLE),
+         "before-begin": ("done", WHOLE),
+         "after-begin": ("interrupted", []),
+         "motor": ("interrupted", ["on"]),
+         "before-result": ("interrupted", WHOLE),
+         "after-result": ("done", WHOLE),
+         "before-report": ("done", WHOLE),
+         "after-report": ("done", WHOLE)}
+
+
+class Case(product.Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.starter = cls.build(product.STARTER, link=(*PROBE, *LINK))
+
+    def connect(self, *options, is_paused=False):
+        broker = self.broker()
+        self.server = rig.Database(f"{self.folder}/backend.db")
+        self.addCleanup(self.server.connection.close)
+        self.server.connection.executescript(
+            (SERVER / "tables.sql").read_text("utf-8"))
+        self.keep(rig.Process(
+            self.folder, "backend",
+            [*BACKEND, "run", broker.uri("mqtt"), "--handler", "tank:handle"],
+            {"PYTHONPATH": f"{PYTHONPATH['PYTHONPATH']}:{SERVER}"},
+            cwd=self.folder)).wait_err("subscribed")
+        self.configure(broker.uri(), *options)
+        if is_paused:
+            subprocess.run([rig.COMMAND, "pause", self.db_path], check=True)
+        self.mqtt = broker
+        self.file("motor").touch()
+        self.restart()
+        self.firmware.wait_err("subscribed")
+
+    def restart(self):
+        self.firmware = self.start(self.starter)
+
+    def file(self, name):
+        return Path(self.folder, name)
+
+    def send(self, name, id_, arguments, ttl_s=None):
+        self.server.run(
+            "INSERT INTO postbag_command(gateway, name, id, payload,"
+            " expires_ms) VALUES ('gw1', ?, ?, ?, ?)", name, id_,
+            json.dumps(arguments).encode(),
+            ttl_s and int(1000 * (time.time() + ttl_s)))
+
+    def order(self, ttl_s=None):
+        self.sent += 1
+        self.send("dose", f"order {self.sent}", {"litres": self.sent}, ttl_s)
+        return self.sent
+
+    def order_until(self, point, ttl_s=None):
+        self.file(f"hold-{point}").touch()
+        count = self.firmware.err().count(f"holds at {point}")
+        litres = self.order(ttl_s)
+        self.firmware.wait_err(f"holds at {point}", count + 1)
+        return litres
+
+    def release(self, point):
+        self.file(f"hold-{point}").unlink()
+
+    def motor(self, litres):
+        lines = self.file("motor").read_text("utf-8").splitlines()
+        return [line.split()[0] for line in lines
+                if line.endswith(f" {litres}")]
+
+    def wait_states(self, *states):
+        rig.wait_for(lambda: list(states) == [state for state, in self.db.rows(
+            "SELECT state FROM dose ORDER BY number")], str(states))
+
+    def wait_deadline(self):
+        deadline_ms = self.db.value("SELECT min(deadline_ms) FROM dose")
+        rig.wait_for(lambda: 1000 * time.clock_gettime(time.CLOCK_BOOTTIME)
+                     > deadline_ms, "the order expires")
+
+    def outcome(self, litres):
+        (result, amount), = rig.wait_for(lambda: self.server.rows(
+            "SELECT result, litres FROM dose_result WHERE gateway = 'gw1'"
+            " AND command = ?", f"order {litres}"), f"result {litres}")
+        self.assertEqual(amount, litres)
+        return result, self.motor(litres)
+
+    def check(self, litres, result, motor):
+        self.assertEqual(self.outcome(litres), (result, motor))
+
+    def check_end(self):
+        """Checks that one more order works, and that nothing is left over."""
+        self.check(self.order(), "done", WHOLE)
+        self.assertEqual(self.firmware.end(), 0)
+        self.assertEqual(self.db.rows("SELECT * FROM dose"), [])
+        self.assertEqual(self.server.rows("SELECT * FROM postbag_dead"), [])
+        for litres in range(1, self.sent + 1):
+            self.assertIn(self.motor(litres), ([], ["on"], ["on", "cut"],
+                                               WHOLE))
+
+
+class Kills(Case):
+    def test_kill_at_each_step(self):
+        self.connect()
+        for point in STEPS if rig.FULL else ("after-begin", "before-report"):
+            litres = self.order_until(point)
+            self.firmware.kill()
+            self.release(point)
+            self.restart()
+            self.assertEqual(self.outcome(litres), STEPS[point], point)
+        self.check_end()
+
+    def test_random_kills(self):
+        kills = 30 if rig.FULL else 2
+        self.connect()
+        for _ in range(kills):
+            before = self.file("motor").read_text("utf-8").count("on ")
+            for _ in range(3):
+                self.order()
+            # The others hit the start, or a command's arrival.
+            if self.random.random() < 0.7:
+                rig.wait_for(lambda: self.file("motor").read_text(
+                    "utf-8").count("on ") > before, "a dose")
+            time.sleep(self.random.uniform(0, 0.3))
+            self.firmware.kill()
+            self.restart()
+        outcomes = list(map(self.outcome, range(1, self.sent + 1)))
+        for outcome in outcomes:
+            self.assertIn(outcome, STEPS.values())
+        results = [result for result, _ in outcomes]
+        print({result: results.count(result) for result in set(results)})
+        self.assertLessEqual(results.count("interrupted"), kills)
+        self.check_end()
+        self.assertEqual(self.server.value("SELECT count(*) FROM dose_result"),
+                         self.sent)
+
+    def test_motor_is_turned_off_even_if_the_start_fails(self):
+        self.assertEqual(self.start(self.starter).popen.wait(rig.WAIT_S), 1)
+        self.assertEqual(self.motor(0), ["reset"])
+
+
+class Corners(Case):
+    def test_all_else_goes_on_during_a_dose_and_an_order_expires(self):
+        def has_arrived(**members):
+            return members in [json.loads(text) for text, in self.server.rows(
+                "SELECT payload FROM tank_message WHERE topic LIKE '%/reading'"
+            )]
+
+        self.connect()
+        first = self.order_until("motor")
+        late, last = self.order(ttl_s=10), self.order(ttl_s=600)
+        self.wait_states("begun", "waiting", "waiting")
+        self.db.run("INSERT INTO setting VALUES ('interval_s', 1)")
+        self.send("valve", "open", {"open": True})
+        rig.wait_for(lambda: has_arrived(sensor="level", value=95), "a level")
+        self.systemd.wait_feeds(2)
+        self.wait_deadline()
+        self.release("motor")
+        self.check(first, "done", WHOLE)
+        self.check(late, "not started", [])
+        self.check(last, "done", WHOLE)
+        self.check_end()
+
+    def test_order_expires_during_the_commit_of_its_beginning(self):
+        self.connect()
+        litres = self.order_until("after-begin", ttl_s=10)
+        self.wait_deadline()
+        self.release("after-begin")
+        self.check(litres, "not started", [])
+        self.check_end()
+
+    def test_stop_interrupts_a_dose_and_the_next_order_waits(self):
+        self.connect()
+        first, second = self.order_until("motor"), self.order()
+        self.wait_states("begun", "waiting")
+        self.assertEqual(self.firmware.end(), 0)
+        self.wait_states("waiting")
+        self.release("motor")
+        self.restart()
+        self.check(first, "interrupted", ["on", "cut"])
+        self.check(second, "done", WHOLE)
+        self.check_end()
+
+    def test_repeat_of_a_command_is_no_new_order(self):
+        def repeat():
+            seen, source = self.db.rows(
+                "SELECT seen, source FROM inbox WHERE id = 'order 1'")[0]
+            self.publish(
+                self.mqtt, "gw/gw1/cmd/dose", '{"litres": 1}',
+                "-D", "publish", "user-property", "id", "order 1",
+                "-D", "publish", "user-property", "source", source)
+            rig.wait_for(lambda: self.db.value(
+                "SELECT seen FROM inbox WHERE id = 'order 1'") > seen, "seen")
+
+        self.connect()
+        litres = self.order_until("motor")
+        repeat()
+        self.release("motor")
+        self.check(litres, "done", WHOLE)
+        repeat()
+        self.check_end()
+
+    def test_any_id_reaches_the_server(self):
+        odd = "'\"\\?%s é"
+        self.connect()
+        for id_ in odd, 300 * "x":
+            self.publish(self.mqtt, "gw/gw1/cmd/dose", '{"litres":100}',
+                         "-D", "publish", "user-property", "id", id_)
+        self.check_end()
+        (first,), (second,), _ = self.server.rows(
+            "SELECT command FROM dose_result ORDER BY rowid")
+        self.assertEqual(first, odd)
+        self.assertRegex(second, "^[0-9A-F]{64}$")
+
+    def test_commit_that_is_stored_but_reports_a_failure(self):
+        self.connect()
+        for name, *outcome in (("begin", "not started", []),
+                               ("result", "done", WHOLE),
+                               ("report", "done", WHOLE)):
+            denied = self.file(f"denied-{name}")
+            denied.touch()
+            self.check(self.order(), *outcome)
+            rig.wait_for(lambda: not denied.exists(), "the failure")
+        self.check_end()
+
+    def test_sync_fails_for_a_while(self):
+        self.connect()
+        for name, motor in ("begin", []), ("result", WHOLE), ("report", WHOLE):
+            self.file(f"unsynced-{name}").touch()
+            litres = self.order_until(f"after-{name}")
+            self.assertEqual(self.motor(litres), motor)
+            self.file(f"unsynced-{name}").unlink()
+            self.release(f"after-{name}")
+            self.check(litres, "done", WHOLE)
+        self.assertIn("cannot store", self.firmware.err())
+        self.check_end()
+
+    def test_kill_after_a_failed_sync(self):
+        # The restart finds that commit, unless another has replaced it.
+        self.connect()
+        for name in "begin", "result", "report":
+            self.file(f"unsynced-{name}").touch()
+            litres = self.order_until(f"after-{name}")
+            self.firmware.kill()
+            self.file(f"unsynced-{name}").unlink()
+            self.release(f"after-{name}")
+            self.restart()
+            self.assertIn(self.outcome(litres), (
+                STEPS[f"before-{name}"], STEPS[f"after-{name}"]))
+        self.check_end()
+
+    def test_full_outbox_only_delays_the_results(self):
+        self.connect("max_rows = 8", is_paused=True)
+        while subprocess.run(
+                [rig.COMMAND, "put", self.db_path, "gw/gw1/evt/x", "-m", "x",
+                 "--priority", "1"], check=False).returncode == 0:
+            pass
+        for litres in 1, 2:  # the back end would wait for the first reply
+            self.publish(
+                self.mqtt, "gw/gw1/cmd/dose", json.dumps({"litres": litres}),
+                "-D", "publish", "user-property", "id", f"order {litres}",
+                "-D", "publish", "response-topic", "gw/gw1/res/dose")
+        self.sent = 2
+        self.wait_states("done", "done")
+        self.firmware.kill()
+        self.restart()
+        self.firmware.wait_err("outbox is full")
+        subprocess.run([rig.COMMAND, "resume", self.db_path], check=True)
+        self.check(1, "done", WHOLE)
+        self.check(2, "done", WHOLE)
+        self.check_end()
+
+    def test_fallback_leaves_the_orders_alone(self):
+        shutil.unpack_archive(product.RELEASED / "0.9.1/starter.tar.gz",
+                              self.folder)
+        released = self.build(self.file("boards/starter/src"))
+        self.connect()
+        first, second = self.order_until("motor"), self.order()
+        self.wait_states("begun", "waiting")
+        self.firmware.kill()
+        self.release("motor")
+        old = self.start(released)
+        self.send("dose", "refused", {"litres": 100})
+        rig.wait_for(lambda: self.server.value(
+            "SELECT state FROM postbag_command WHERE id = 'refused'")
+            == "rejected", "the old firmware's rejection")
+        self.assertEqual(old.end(), 0)
+        self.restart()
+        self.check(first, "interrupted", ["on"])
+        self.check(second, "done", WHOLE)
+        self.check_end()
+
+
+class Mounts(Case):
+    def reboot(self):
+        self.firmware.kill()
+        boot = self.file(str(uuid.uuid4()))
+        boot.write_text(f"{boot.name}\n", "utf-8")
+        subprocess.run(["mount", "--bind", boot, BOOT_ID], check=True)
+        self.addCleanup(subprocess.run, ["umount", BOOT_ID], check=True)
+
+    def test_no_order_starts_after_a_reboot(self):
+        self.connect()
+        for point, outcome in {**STEPS, "handler": ("not started", []),
+                               "before-begin": ("not started", [])}.items():
+            litres = self.order_until(point)
+            self.reboot()
+            self.release(point)
+            self.restart()
+            self.assertEqual(self.outcome(litres), outcome, point)
+        self.check_end()
+
+    def test_full_disk_at_each_commit(self):
+        def fill_up():
+            """Also uses the room in the WAL, and Postbag's reserve."""
+            volume.fill(0)
+            try:
+                while True:
+                    self.db.run("INSERT INTO filler VALUES (1)")
+            except self.db.connection.OperationalError:
+                return "cannot store" in self.firmware.err()[logged:]
+
+        volume = Volume(self.folder, "ext4-1024")
+        self.addCleanup(volume.remove)
+        self.db_path = f"{volume.at}/gw.db"
+        self.connect()
+        self.db.run("CREATE TABLE filler(x)")
+        for point, states in (("after-report", ["waiting"]),
+                              ("motor", ["begun", "waiting"]),
+                              ("after-result", ["done", "waiting"])):
+            first, second = self.order_until(point), self.order()
+            self.wait_states(*states)
+            # This reader keeps Postbag from making room in the WAL.
+            reader = self.database()
+            reader.run("BEGIN")
+            reader.counts()
+            logged = len(self.firmware.err())
+            fill_up()
+            self.release(point)
+            rig.wait_for(fill_up, "a commit fails")
+            self.systemd.wait_feeds(3)
+            self.wait_states(*states)
+            self.assertEqual(self.motor(second), [])
+            Path(volume.filler).unlink()
+            reader.connection.close()
+            self.check(first, "done", WHOLE)
+            self.check(second, "done", WHOLE)
+            self.assertEqual(self.firmware.end(), 0)
+            self.restart()
+        self.check_end()
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "cc")
+    if "Mounts" in sys.argv:
+        rig.need("mkfs.ext4")
+        need_mounts()
+    rig.main()
