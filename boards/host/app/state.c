@@ -22,10 +22,9 @@ struct change {
 /* ---- open and close ---------------------------------------------------- */
 
 /* With synchronous=FULL, a reading and its message are on disk when the commit
- * returns. The engine runs the checkpoints, so this connection does not. */
+ * returns. */
 static const char settings[] = "PRAGMA journal_mode = WAL;"
-                               "PRAGMA synchronous = FULL;"
-                               "PRAGMA wal_autocheckpoint = 0;";
+                               "PRAGMA synchronous = FULL;";
 
 static const char tables[] =
     "BEGIN IMMEDIATE;"

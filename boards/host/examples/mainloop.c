@@ -114,8 +114,6 @@ static struct postbag_writer *open_writer(
     must(run(ours.db, "PRAGMA synchronous = FULL;"
                       "CREATE TABLE IF NOT EXISTS keys AS SELECT 0 AS count"),
         "table");
-    /* From here on, the engine's steps run the checkpoints. */
-    must(sqlite3_wal_autocheckpoint(ours.db, 0), "database");
     must(postbag_writer_open(&w, &ours, &why), why.text);
     return w;
 }

@@ -62,7 +62,7 @@ int main(int argc, char **argv)
     must(sqlite3_open(config.db_path, &app.db), "open database");
     must(sqlite3_busy_timeout(app.db, 5000), "busy timeout");
     must(sqlite3_exec(app.db,
-             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
+             "PRAGMA synchronous = FULL;"
              "CREATE TABLE IF NOT EXISTS door(opened_at TEXT)",
              NULL, NULL, NULL),
         "create table");

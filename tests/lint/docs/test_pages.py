@@ -77,6 +77,17 @@ class Pages(harness.CliTest):
         self.assertTrue(guide)
         self.assertCountEqual(readme, guide)
 
+    def test_no_example_turns_automatic_checkpoints_off(self):
+        """docs/connection.md says to leave them on."""
+        texts = {path: "".join(block[-1] for block in pages.FENCE.findall(text))
+                 for path, text in PAGES.items()}
+        texts |= {path: pages.read(path) for path in pages.files(
+            ".c", ".cpp", ".go", ".js", ".lua", ".py", ".rs", ".sh", ".sql")
+            if path.startswith("boards/")}
+        self.assertIn("boards/host/examples/quickstart.c", texts)
+        self.assertEqual([path for path, text in texts.items() if re.search(
+            r"wal_autocheckpoint(\s*=|\((.*?,)?)\s*0\b", text)], [])
+
     def test_generated_parts_of_the_pages_are_up_to_date(self):
         stale = [path for path, text in
                  generate.generated(harness.POSTBAG).items()
