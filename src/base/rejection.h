@@ -11,8 +11,9 @@
 
 /* A command's field `reason` holds the text for the sender.  The byte after its
  * NUL is set if Postbag has decided, not the handler.  The reply's status is
- * then "failed", so the dead command stays a problem.  The flag lies within the
- * buffer, because an application's unit test may supply its own. */
+ * then "failed", so the dead command stays a problem.  Such a reason is also sent
+ * if the last attempt returns POSTBAG_RETRY.  The flag lies within the buffer,
+ * because an application's unit test may supply its own. */
 static inline int rejection_is_failure(const char *reason)
 {
     size_t len = strlen(reason);

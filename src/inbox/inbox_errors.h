@@ -26,6 +26,16 @@
     "CASE error WHEN '" INBOX_CRASHED "' THEN 1 WHEN '" INBOX_CRASHED_AGAIN \
     "' THEN 2 ELSE 0 END"
 
+/* Returns the error as people should read it.  INBOX_CRASHED is stored before an
+ * attempt begins, so a command that has it may well be running. */
+static inline const char *inbox_error_shown(const char *error)
+{
+    return error != NULL && (strcmp(error, INBOX_CRASHED) == 0 ||
+                                strcmp(error, INBOX_CRASHED_AGAIN) == 0)
+               ? "its attempt is still running, or was interrupted"
+               : error;
+}
+
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
 

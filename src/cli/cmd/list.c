@@ -7,6 +7,7 @@
 #include "base/lesser.h"
 #include "cmd/cmd.h"
 #include "common/rows.h"
+#include "inbox/inbox_errors.h"
 #include "postbag/admin.h"
 #include "state/report.h"
 
@@ -271,6 +272,7 @@ enum { INBOX_COLUMNS = sizeof(inbox_columns) / sizeof(inbox_columns[0]) };
 
 static int add_command(void *ctx, const struct postbag_inbox_row *row)
 {
+    struct rows *rows = ctx;
     char hex[2 * 64 + 1];
     const char *id = row->id;
     const struct cell cells[INBOX_COLUMNS] = {
@@ -287,10 +289,11 @@ static int add_command(void *ctx, const struct postbag_inbox_row *row)
         {.text = row->source[0] == '\0' ? NULL : row->source},
         {.text = row->key},
         {.text = row->topic},
-        {.text = row->error},
+        {.text = rows->format == FORMAT_TABLE ? inbox_error_shown(row->error)
+                                              : row->error},
     };
 
-    return rows_add(ctx, cells);
+    return rows_add(rows, cells);
 }
 
 int cli_inbox_ls(const struct args *args)

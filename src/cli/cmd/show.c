@@ -6,6 +6,7 @@
 
 #include "cmd/cmd.h"
 #include "common/detail.h"
+#include "inbox/inbox_errors.h"
 #include "postbag/admin.h"
 #include "state/report.h"
 
@@ -97,7 +98,8 @@ static int print_command(void *ctx, const struct postbag_inbox_detail *c)
     detail_time(d, "processed", row->processed_ms);
     detail_number(d, "attempts", row->attempts);
     detail_number(d, "seen", row->seen);
-    detail_text(d, "error", row->error);
+    detail_text(
+        d, "error", d->is_json ? row->error : inbox_error_shown(row->error));
     detail_bytes(d, "result", c->result, c->result_len, c->result_is_text != 0);
     detail_flag(d, "is_text", c->is_text != 0);
     detail_number(d, "bytes", (int64_t)row->payload_len);

@@ -82,7 +82,8 @@ static void inbox_plain(const struct survey *s)
                  "consumer's program runs");
     if (s->failed_arrival != 0)
         line("", "command %jd (consumer %s) was not handled: %s%s",
-            s->failed_arrival, s->failed_consumer, s->failed_error,
+            s->failed_arrival, s->failed_consumer,
+            inbox_error_shown(s->failed_error),
             inbox_error_is_no_id(s->failed_error)
                 ? " (see option identity or no_identity)"
                 : "");

@@ -238,6 +238,10 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     if (outcome != POSTBAG_DONE)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
     h->output_len = r.output_len;
+    /* If this was the last attempt, the sender learns that the program has run. */
+    if (r.end == PROGRAM_SIGNALLED || r.end == PROGRAM_TIMED_OUT ||
+        r.end == PROGRAM_INTERRUPTED)
+        (void)rejection_set(cmd, "the program was killed while it ran", 1);
     if (outcome != POSTBAG_REJECT)
         return outcome;
     if (r.end != PROGRAM_EXITED)

@@ -312,6 +312,32 @@ class Lifecycle(ConsumerCase):
         self.assertEqual(self.running.process.wait(DEADLINE_S), OK)
         self.wait_for_inbox("state, attempts", ("done", 1))
 
+    def test_sender_learns_that_an_interrupted_program_may_have_run(self):
+        crashed = "reason:the process ended while the handler ran"
+        once = "reply_dead = 1\n" + section(
+            "a", self.script("a", WAITS), "max_attempts = 1")
+        self.start(once)
+        self.send("a", "1")
+        wait_for(lambda: self.read("pid"), "the program starts")
+        for words in ("status",), ("inbox", "ls"):
+            self.assertIn("still running, or was interrupted",
+                          self.ok(*words, self.db))
+        self.assertNotIn("process ended",
+                         self.ok("inbox", "show", self.db, "1"))
+        self.running.kill()
+        self.relay(self.mosquitto.port, more=ENGINE + once)
+        self.assertIn(crashed, self.wait_for_replies(1)[0].properties)
+
+    def test_sender_learns_that_a_killed_program_may_have_run(self):
+        self.start("reply_dead = 1\n", section(
+            "a", "sleep 600", "max_attempts = 1\nexec_timeout_ms = 1s"),
+            section("b", self.script("b", "kill -9 $$"), "max_attempts = 1"))
+        self.send("a", "1")
+        self.send("b", "2")
+        for reply in self.wait_for_replies(2):
+            self.assertIn("status:failed reason:the program was killed while"
+                          " it ran", reply.properties)
+
     def test_program_does_not_outlive_a_killed_relay(self):
         pid = self.start_waiting()
         self.running.kill()

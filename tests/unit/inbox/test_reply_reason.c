@@ -5,6 +5,7 @@
  */
 #include "command_fixture.h"
 #include "engine/postbag.h"
+#include "inbox/inbox_errors.h"
 #include "query/report_store.h"
 
 #define CASE(name) \
@@ -107,6 +108,34 @@ CASE(test_command_name_is_derived_from_the_end_of_the_topic)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         ask(d, cases[i][0], NULL);
         assert_string_equal(name, cases[i][1]);
+    }
+}
+
+CASE(test_sender_learns_of_an_interrupted_slow_part_even_after_the_expiry)
+{
+    static const char *const cases[][2] = {
+        {"attempts = 2", "failed"}, {"attempts = 1", "expired"}};
+
+    d->c.max_attempts = 2;
+    open_logged(d);
+    assert_ok(postbag_on_slow(d->p, "a", "cmd/#", rejects_slowly, replies, d));
+    step_ms(d, 2000);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct postbag_property id = {"id", cases[i][1]};
+        const struct postbag_frame f = {.topic = "cmd/a",
+            .response_topic = "res/1",
+            .properties = &id,
+            .property_count = 1};
+        char sql[300];
+
+        assert_ok(deliver_frame(d, &f));
+        (void)snprintf(sql, sizeof(sql),
+            "UPDATE inbox SET %s, error = '" INBOX_CRASHED "', expires_ms = 1,"
+            " mono_ms = 1 WHERE state = 'due'",
+            cases[i][0]);
+        assert_int_equal(sqlite3_exec(d->t.app, sql, NULL, NULL, NULL), 0);
+        work_all(d);
+        expect_last_reply(d, cases[i][1], INBOX_CRASHED);
     }
 }
 
