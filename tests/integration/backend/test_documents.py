@@ -199,6 +199,28 @@ class Rules:
             {"name": "n", "value": 3, "origin": "gateway", "held": 3,
              "problem": None})
 
+    def test_list_of_all_settings_shows_the_values_that_are_refused(self):
+        def problems(*words):
+            return [(row["gateway"], row["name"], row["problem"]) for row in
+                    json.loads(self.call("settings", *words, "-ojson"))]
+
+        def refuse(gateway, **refused):
+            self.seq += 1
+            self.receive(message(self.seq, json.dumps(
+                {"values": {"m": 1}, "refused": refused}).encode(),
+                gateway, "postbag/settings"))
+            self.settle()
+        self.sql(INSERT + "('*', 'm', '1'), ('*', 'n', '1'), ('a', 'n', '2')")
+        refuse("a", n="too high", m="an old refusal")
+        refuse("b")
+        self.assertEqual(problems(), [
+            ("*", "m", None), ("*", "n", None), ("a", "n", "too high")])
+        refuse("c", n="unknown setting")
+        self.assertEqual(problems("*")[1], ("*", "n", "c: unknown setting"))
+        refuse("b", n="too\nlow")
+        self.assertEqual(problems()[1][2], "b and 1 more: too\nlow")
+        self.assertEqual(len(self.call("settings").splitlines()), 4)
+
     @mock.patch.object(sync, "STEP", 2)
     def test_sql_change_during_a_fleet_update_reaches_each_gateway(self):
         def queued():

@@ -59,10 +59,42 @@ def read(db: Database, gateway: str | None) -> list[Record]:
         rows = db.run(f"SELECT gateway, {COLUMNS} FROM postbag_setting"
                       " WHERE ? OR gateway = ? ORDER BY gateway <> ?, 1, 2",
                       gateway is None, FLEET, FLEET)
+        refused = _refusals(db)
     return [{"gateway": str(row[0]), "name": str(row[1]),
              "value": one.values.get(row[1]),
-             "problem": one.errors.get(str(row[1]))}
+             "problem": one.errors.get(str(row[1]))
+             or refused.get((str(row[0]), str(row[1])))}
             for row in rows for one in [Document().overlay([row[1:]])]]
+
+
+def _refusals(db: Database) -> dict[tuple[str, str], str]:
+    """The reason for each row of postbag_setting whose value is refused. For
+    a value of the fleet, it names the first such gateway and counts them."""
+    fleet = Document().overlay(_rows(db, FLEET))
+    own: dict[str, list[Row]] = {}
+    for row in db.run(f"SELECT gateway, {COLUMNS} FROM postbag_setting"
+                      " WHERE gateway IN (SELECT gateway FROM"
+                      " postbag_setting_state WHERE differs_ms IS NOT NULL)"):
+        own.setdefault(row[0], []).append(row[1:])
+    found: dict[tuple[str, str], list[tuple[str, str]]] = {}
+    for gateway, payload in db.run(
+            "SELECT gateway, report FROM postbag_setting_state"
+            " WHERE differs_ms IS NOT NULL ORDER BY gateway"):
+        report, rows = parse_report(bytes(payload)), own.get(gateway, [])
+        for name in report.refused.keys() & set(
+                fleet.overlay(rows).differences(report)):
+            origin = gateway if name in _own_names(rows, fleet) else FLEET
+            found.setdefault((origin, name), []).append(
+                (gateway, report.refused[name]))
+    return {key: reason if key[0] != FLEET else f"{first}: {reason}"
+            if not more else f"{first} and {len(more)} more: {reason}"
+            for key, ((first, reason), *more) in found.items()}
+
+
+def _own_names(own: list[Row], fleet: Document) -> set[str]:
+    """The names for which a gateway's rows override the fleet's."""
+    return {str(name) for name, text, is_unset in own if not (
+        is_unset and text == "null" and name in fleet.values)}
 
 
 def as_text(record: Record) -> Record:
@@ -89,8 +121,7 @@ def of_gateway(db: Database, gateway: str) -> list[Record]:
     """Inside a transaction, reads its document beside what it holds."""
     fleet, own = Document().overlay(_rows(db, FLEET)), _rows(db, gateway)
     document = fleet.overlay(own)
-    own_names = {str(name) for name, text, is_unset in own if not (
-        is_unset and text == "null" and name in fleet.values)}
+    own_names = _own_names(own, fleet)
     report = parse_report(_last_report(db, gateway))
     problems = document.errors | {
         name: report.refused.get(name, "not confirmed")
