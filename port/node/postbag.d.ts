@@ -94,6 +94,11 @@ export type Command = {
      */
     attempt: number;
     /**
+     * How long the command remains valid, from the
+     * call of the handler.  0 means no expiry; any other command has at least 1.
+     */
+    expiresInMs: number;
+    /**
      * Parses the payload, or throws Reject.  An integer
      * that a number cannot hold becomes a bigint.
      */

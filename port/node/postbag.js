@@ -7,7 +7,8 @@
 const { spawnSync } = require("node:child_process");
 const { randomInt, randomUUID } = require("node:crypto");
 const fs = require("node:fs");
-const { dirname } = require("node:path");
+const { createRequire } = require("node:module");
+const { dirname, resolve } = require("node:path");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { types } = require("node:util");
 
@@ -124,6 +125,21 @@ const PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))";
 const AGE = `
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored`;
+// The time until NEXT calls the command expired, or 0 if it has no expiry.
+const TIME_LEFT = `
+SELECT ifnull(max(min(ms), 1), 0) AS ms FROM (
+ SELECT expires_ms - CASE WHEN boot IS :boot THEN :mono_ms - mono_ms
+  ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
+   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END AS ms
+ FROM inbox WHERE arrival = :arrival
+ UNION ALL
+ SELECT round(86400000 * (julianday(iif(value GLOB '*[+-][0-9][0-9][0-9][0-9]',
+  substr(upper(value), -2, -99) || ':' || substr(value, -2), upper(value)))
+  - 2440587.5)) - iif(:now_ms >= 1704067200000, :now_ms,
+  iif(received_ms >= 1704067200000, received_ms, 0))
+ FROM inbox, json_each(iif(json_valid(headers), headers, NULL)) AS j
+ WHERE arrival = :arrival AND j.key = 'expirytime'
+ AND value LIKE '____-__-___%:%')`;
 const LAST_ERROR = `
 SELECT ifnull(error, '') AS error FROM inbox WHERE arrival = :arrival`;
 const CONSUMERS = `
@@ -220,6 +236,8 @@ class Reply {
  * @property {bigint | null} previousVersion
  * @property {string | null} responseTopic
  * @property {number} attempt Starts at 1.
+ * @property {number} expiresInMs How long the command remains valid, from the
+ *   call of the handler.  0 means no expiry; any other command has at least 1.
  * @property {() => any} json Parses the payload, or throws Reject.  An integer
  *   that a number cannot hold becomes a bigint.
  * @property {() => any} arguments Like json, without the envelope of 3.1.1.
@@ -470,6 +488,47 @@ function readConfig(path) {
 }
 
 /**
+ * The paths or URLs of this file and of its callers.  Unlike __dirname and
+ * module.parent, the stack also has them in a bundle and for an ES module.
+ * @returns {string[]}
+ */
+function callerFiles() {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  /** @type {(error: Error, sites: NodeJS.CallSite[]) => unknown} */
+  const list = (_, sites) => sites.map((site) => site.getFileName());
+  // Reflect.set does not throw if the application has frozen Error.
+  Reflect.set(Error, "prepareStackTrace", list);
+  Reflect.set(Error, "stackTraceLimit", 10);
+  const { stack } = new Error();
+  Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
+  Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  return Array.isArray(stack)
+    ? stack.filter((file) => file && !file.startsWith("node:")) : [];
+}
+
+/**
+ * npm installs a folder as a link, so the driver may be visible only from the
+ * application's files.  A bundler replaces `require`, but not createRequire.
+ * @returns {typeof import("better-sqlite3")}
+ */
+function loadDriver() {
+  const name = "better-sqlite3";
+  const own = typeof __dirname === "string" ? [`${__dirname}/index.js`] : [];
+  let failure;
+  for (const file of [...own, ...callerFiles(), process.argv[1] ?? "[eval]"]) {
+    const load = createRequire(file.startsWith("file:") ? file : resolve(file));
+    try {
+      load.resolve(name);
+    } catch (error) {
+      failure = error;
+      continue;
+    }
+    return load(name);
+  }
+  throw failure;
+}
+
+/**
  * Opens an existing database with better-sqlite3.
  * @param {string} path
  * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
@@ -480,10 +539,7 @@ function connect(path, options = {}) {
   refuseUnknown(rest);
   if (!fs.existsSync(text("path", path)))
     throw new PostbagError(`${path} does not exist: run \`postbag init\``);
-  // npm installs a folder as a link, so look beside the application too.
-  /** @type {typeof import("better-sqlite3")} */
-  const Driver = require(require.resolve("better-sqlite3",
-    { paths: [__dirname, dirname(process.argv[1] ?? ".")] }));
+  const Driver = loadDriver();
   const db = new Driver(path, { fileMustExist: true,
     timeout: Number(integer("timeoutMs", timeoutMs, 0, 2 ** 31 - 1)) });
   try {
@@ -1073,13 +1129,13 @@ class Inbox {
     }
     const attempt = { consumer, arrival, stored: before, count: before,
       wasLocked: error.includes("is locked"), followsCrash, topic };
+    const reason = followsCrash ? CRASHED : undefined;
     if (before >= consumer.maxAttempts
         || (consumer.limitsCrashes && error === CRASHED_AGAIN))
-      return { ...attempt, status: "failed",
-        reason: followsCrash ? CRASHED : undefined,
+      return { ...attempt, status: "failed", reason,
         error: `${CRASHED}, and it was the last attempt` };
     if (expired)
-      return { ...attempt, status: "expired", error: EXPIRED };
+      return { ...attempt, status: "expired", reason, error: EXPIRED };
     const count = before + 1;
     if (consumer.isProven && before === 0 && consumer.maxAttempts > 1)
       return { ...attempt, count };
@@ -1156,6 +1212,7 @@ class Inbox {
   /** @type {(attempt: Attempt, row: any) => void} */
   #handle(attempt, row) {
     const payload = Buffer.from(row.payload ?? "");
+    const [left] = this.#sql(TIME_LEFT, { arrival: attempt.arrival });
     const result = call(this.#db, attempt.consumer.handler, {
       id: types.isUint8Array(row.id) ? Buffer.from(row.id) : row.id,
       source: row.source, topic: row.topic, name: commandName(row.topic ?? ""),
@@ -1163,8 +1220,8 @@ class Inbox {
       headers: JSON.parse(row.headers ?? "{}"),
       key: row.key, keyVersion: row.key_version,
       previousVersion: row.previous_version, responseTopic: row.response_topic,
-      attempt: attempt.count, json: () => fromJson(payload),
-      arguments: () => argumentsIn(payload),
+      attempt: attempt.count, expiresInMs: Number(left.ms),
+      json: () => fromJson(payload), arguments: () => argumentsIn(payload),
     });
     let answer = null, reply = null;
     if (result !== undefined && result !== null) {

@@ -146,6 +146,21 @@ _PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))"
 _AGE = """
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored"""
+# The time until NEXT calls the command expired, or 0 if it has no expiry.
+_TIME_LEFT = """
+SELECT ifnull(max(min(ms), 1), 0) AS ms FROM (
+ SELECT expires_ms - CASE WHEN boot IS :boot THEN :mono_ms - mono_ms
+  ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
+   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END AS ms
+ FROM inbox WHERE arrival = :arrival
+ UNION ALL
+ SELECT round(86400000 * (julianday(iif(value GLOB '*[+-][0-9][0-9][0-9][0-9]',
+  substr(upper(value), -2, -99) || ':' || substr(value, -2), upper(value)))
+  - 2440587.5)) - iif(:now_ms >= 1704067200000, :now_ms,
+  iif(received_ms >= 1704067200000, received_ms, 0))
+ FROM inbox, json_each(iif(json_valid(headers), headers, NULL)) AS j
+ WHERE arrival = :arrival AND j.key = 'expirytime'
+ AND value LIKE '____-__-___%:%')"""
 _LAST_ERROR = "SELECT ifnull(error, '') FROM inbox WHERE arrival = :arrival"
 _CONSUMERS = """
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
@@ -232,6 +247,9 @@ class Command:
     """Where the reply goes. With None, no reply is sent."""
     attempt: int
     """The number of this attempt, from 1."""
+    expires_in_ms: int = 0
+    """How long the command remains valid, from the call of the handler. 0
+    means that it has no expiry, and any other command has at least 1."""
 
     @property
     def name(self) -> str:
@@ -1376,7 +1394,7 @@ class Inbox:
                             "failed", _CRASHED if crashes else "")
         if row["expired"]:
             return _Attempt(consumer, arrival, before, before, _EXPIRED,
-                            "expired")
+                            "expired", _CRASHED if crashes else "")
         if consumer.is_proven and before == 0 and consumer.max_attempts > 1:
             return _Attempt(consumer, arrival, 0, 1)
         # A crash leaves no record, so count the attempt first.  This costs a
@@ -1424,7 +1442,8 @@ class Inbox:
             row["id"], row["source"], row["topic"],
             _bytes(row["payload"] or b""), row["content_type"],
             json.loads(row["headers"] or "{}"), row["key"], row["key_version"],
-            row["previous_version"], row["response_topic"], attempt.count))
+            row["previous_version"], row["response_topic"], attempt.count,
+            int(self._sql(_TIME_LEFT, arrival=attempt.arrival)[0]["ms"])))
         answer = reply = None
         if result is not None:
             answer, fields = _encode_reply(result)

@@ -52,6 +52,7 @@ const ACTIONS = {
     content_type: c.contentType, headers: c.headers, key: c.key,
     key_version: c.keyVersion, previous_version: c.previousVersion,
     response_topic: c.responseTopic, attempt: c.attempt,
+    expires_in_ms: c.expiresInMs,
   }),
   "throw": () => fail("it is\njammed"),
   "flaky": (c) => c.attempt > 2 || fail(new Error("not yet")),
@@ -60,6 +61,7 @@ const ACTIONS = {
   "reject silently": () => fail(new postbag.Reject()),
   "name": (c) => c.name,
   "crash": () => process.kill(process.pid, "SIGKILL"),
+  "exit": () => process.on("exit", () => db.close()).exit(3),
   "commit": () => db.prepare("COMMIT").run(),
   "script": () => db.exec("END; BEGIN"),
   "rollback": (c) => {

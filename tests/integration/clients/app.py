@@ -4,6 +4,7 @@
 A command's payload selects what the handler does.  OPTIONS is a JSON object.
 app.js is the same program for Node.
 """
+import atexit
 import contextlib
 import dataclasses
 import functools
@@ -75,6 +76,7 @@ ACTIONS = {
     "reject silently": lambda c: fail(postbag.Reject()),
     "name": lambda c: c.name,
     "crash": lambda c: os.kill(os.getpid(), signal.SIGKILL),
+    "exit": lambda c: atexit.register(db.close) and sys.exit(3),
     "commit": lambda c: db.commit(),
     "script": lambda c: db.executescript("SELECT 1"),
     "rollback": rollback,

@@ -92,7 +92,8 @@ class Handlers:
         (described,), (echoed,) = self.kept("payload")
         self.assertEqual(json.loads(described), dict(
             attributes, id="describe", topic="cmd/valve", payload="describe",
-            headers={"a": "ü"}, response_topic="res/valve", attempt=1))
+            headers={"a": "ü"}, response_topic="res/valve", attempt=1,
+            expires_in_ms=0))
         self.assertEqual(echoed, text)
 
     def test_failing_handler_is_rolled_back_and_its_command_becomes_dead(self):
@@ -276,6 +277,49 @@ class Handlers:
         self.once(code=-9, maxAttempts=1, retryMs=10)
         app = self.finish(maxAttempts=1)
         self.assertEqual(app.out(), "ok 1\ncrash 1\n")
+
+    def test_attempt_counts_if_the_handler_exits_and_closes(self):
+        self.store("ok")
+        self.store("exit")
+        self.once(code=3, maxAttempts=1)
+        self.assertEqual(self.inbox("state, attempts")[1], ("due", 1))
+        self.attempt("exit", maxAttempts=1)
+        self.assertEqual(self.effects(), ["ok"])
+        self.assertEqual(self.reasons(), [None, CRASHED])
+
+    def test_sender_learns_of_a_crash_even_after_the_expiry(self):
+        self.store("ok", attempts=1, error=CRASHED, expires_ms=1, mono_ms=1)
+        self.once()
+        self.assertEqual(self.kept("status"), [("expired",)])
+        self.assertEqual(self.reasons(), [CRASHED])
+
+    def time_left(self, wall_ms, **columns):
+        self.store("describe", id=str(self.count("inbox")), **columns)
+        self.once(wallMs=wall_ms)
+        return json.loads(self.kept("payload")[-1][0])["expires_in_ms"]
+
+    def test_handler_sees_how_long_its_command_remains_valid(self):
+        # A time to live that is longer than this machine's uptime.
+        days = mono_ms() + 48 * HOUR_MS
+        header = '{"expirytime":"2027-01-15T09:01:00+0100"}'  # in a minute
+        for columns in {}, {"expires_ms": days}:
+            self.assertEqual(
+                self.time_left(WALL_MS, headers=header, **columns), 60000)
+        self.assertEqual(self.time_left(1000, headers=header), 60000)
+        self.assertEqual(self.time_left(1000, headers=header, received_ms=9),
+                         WALL_MS + 60000)
+        self.assertEqual(self.time_left(1000, headers=header,
+                                        received_ms=WALL_MS + HOUR_MS), 1)
+        self.assertEqual(self.time_left(WALL_MS, headers='{"expirytime":1}'),
+                         0)
+        self.assertEqual(self.time_left(
+            WALL_MS + days, expires_ms=days + 7000, boot=OTHER_BOOT), 7000)
+        # In the same boot, a jump of the wall clock has no effect.
+        before = mono_ms()
+        left = self.time_left(WALL_MS + days, expires_ms=HOUR_MS,
+                              mono_ms=before - 5000)
+        self.assertTrue(
+            4900 < HOUR_MS - left < 5100 + mono_ms() - before, left)
 
     def test_command_waiting_for_a_retry_blocks_only_its_own_key(self):
         self.store("throw", key="a")

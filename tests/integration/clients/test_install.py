@@ -81,6 +81,41 @@ class Install(languages.Case):
     def test_npm_installs_the_client_as_a_link_to_a_folder(self):
         self.npm(0)
 
+    def test_connect_finds_the_driver_however_the_program_is_started(self):
+        self.npm(0)
+        program = "console.log(postbag.connect(process.env.DB).open);"
+        imports = "const postbag = require('postbag');"
+        esm = "import postbag from 'postbag';"
+        outside = Path(self.folder)
+        # A bundler wraps the client in a function without __dirname, and gives
+        # it a require that cannot search.
+        bundle = (
+            "import { createRequire } from 'node:module';"
+            "const load = createRequire(import.meta.url), own = {};"
+            "((module, exports, require) => {\n%s\n})"
+            "(own, {}, (name) => load(name)); const postbag = own.exports;"
+            % (self.clone / "port/node/postbag.js").read_text())
+        for path, text in {
+                self.project / "package.json": '{"main": "app.js"}',
+                self.project / "app.js": imports + program,
+                self.project / "bundle.mjs": bundle + program,
+                self.project / "module.mjs": esm + program,
+                outside / "launch.js": "require('./project/app.js')",
+                outside / "launch.mjs": "import './project/module.mjs'",
+                }.items():
+            path.write_text(text)
+        (outside / "link.mjs").symlink_to(self.project / "module.mjs")
+        for folder, *words in (
+                (self.project, "."), (outside, "project"),
+                (outside, "project/app"), (outside, "project/bundle.mjs"),
+                (outside, "launch.js"), (outside, "launch.mjs"),
+                (outside, "link.mjs"),
+                (self.project, "-e", imports + program, "/an/argument"),
+                (self.project, "--input-type=module", "-e", esm + program)):
+            with self.subTest(words):
+                self.assertEqual(run("env", f"DB={self.db_path}", "node",
+                                     *words, cwd=folder), "true\n")
+
     def test_npm_installs_the_client_as_a_copy_of_a_folder(self):
         self.npm(0, "--install-links")
 
