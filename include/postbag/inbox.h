@@ -28,8 +28,9 @@ extern "C" {
  * receiving or your commits.  Store any results in ctx, for the handler to read.
  * You may use a writer or connection that you opened for this thread.
  *
- * The slow part runs again on every retry, so it must be idempotent
- * (docs/commands.md).  The command's source and ID are the same in each run.
+ * The slow part runs again on every retry, so it must be idempotent.  The
+ * command's source and ID are the same in each run.  For work that must not repeat,
+ * see "Choose a design" in docs/commands.md.
  *
  * After the slow part, the handler is skipped in these cases:
  * - The process exits before the handler starts.
@@ -41,7 +42,8 @@ extern "C" {
  * @param cmd  valid until you return
  * @return POSTBAG_DONE to call the handler.  POSTBAG_RETRY and POSTBAG_REJECT
  *         skip the handler and count as the handler's result; see also
- *         postbag_reject().  Both count an attempt, as does a crash.
+ *         postbag_reject().  Both count an attempt, as does a crash or an
+ *         exit().
  * @note The consumer's thread.  postbag_stop() and postbag_close() wait until
  *       the slow part returns.
  */

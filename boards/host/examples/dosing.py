@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Run a pump at most once for each command "dose": dosing.py CONFIG
+
+Each order is a row of the table `dose`, and each arrow is a commit:
+
+    waiting -> begun -> done or interrupted -> deleted, with its message
+    waiting or begun -> not started         -> deleted, with its message
+
+Run only one copy, because it takes any begun order for an interrupted one.
+"""
+import logging
+import sqlite3
+import sys
+import threading
+import time
+from pathlib import Path
+
+import postbag
+
+NAME, PATH = postbag.read_config(sys.argv[1])
+BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 1))"
+# :result is NULL after a restart, when nobody knows how far the order got.
+FINISH = f"""UPDATE dose SET state =
+    iif(state = 'begun', ifnull(:result, 'interrupted'), 'not started')
+    WHERE state = 'begun' OR (state = 'waiting' AND NOT {MAY_START})"""
+BEGIN = f"""UPDATE dose SET state = 'begun' WHERE number =
+    (SELECT min(number) FROM dose WHERE state = 'waiting' AND {MAY_START})
+    RETURNING litres, deadline_ms"""
+REPORT = """DELETE FROM dose WHERE number =
+    (SELECT min(number) FROM dose WHERE state NOT IN ('waiting', 'begun'))
+    RETURNING command, litres, state"""
+
+
+def pump(litres: int) -> None:
+    """A mock of your driver. Give yours a timeout, and raise if it fails."""
+    print(f"pumping {litres}", flush=True)
+    time.sleep(litres / 100)
+
+
+def now_ms() -> int:
+    return int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000)
+
+
+def handle(command: postbag.Command) -> object:
+    if command.name != "dose":
+        raise postbag.Reject(f"unknown command: {command.name}")
+    match command.arguments():
+        case {"litres": litres} if type(litres) is int and 1 <= litres <= 100:
+            pass
+        case _:
+            raise postbag.Reject("litres must be an integer from 1 to 100")
+    left_ms = command.expires_in_ms
+    handler_db.execute(
+        "INSERT INTO dose(command, litres, boot, deadline_ms, state)"
+        " VALUES (?, ?, ?, ?, 'waiting')",
+        (command.id if isinstance(command.id, str) else command.id.hex(),
+         litres, BOOT, now_ms() + left_ms if left_ms else None))
+    return "accepted"
+
+
+def report(db: sqlite3.Connection) -> None:
+    """Queues the results. A full outbox only leaves them in the table."""
+    try:
+        while True:
+            with postbag.transaction(db):
+                if not (rows := db.execute(REPORT).fetchall()):
+                    return
+                command, litres, result = rows[0]
+                postbag.put(db, f"gw/{NAME}/evt/dose",
+                            {"command": command, "litres": litres,
+                             "result": result}, priority=1)
+    except postbag.OutboxFull:
+        pass
+
+
+def run_order(litres: int, deadline_ms: int | None) -> str:
+    # The commit of "begun" may have taken seconds.
+    if deadline_ms is not None and deadline_ms <= now_ms():
+        return "not started"
+    try:
+        pump(litres)
+    except Exception:
+        logging.exception("the pump has failed")
+        return "interrupted"
+    return "done"
+
+
+def work(db: sqlite3.Connection) -> None:
+    result = None
+    while True:
+        orders = []
+        try:
+            if db.execute("SELECT 1 FROM dose LIMIT 1").fetchall():
+                with postbag.transaction(db):
+                    db.execute(FINISH, {"boot": BOOT, "now_ms": now_ms(),
+                                        "result": result})
+                # A commit that fails may have stored "begun" nevertheless.
+                result = "not started"
+                report(db)
+                with postbag.transaction(db):
+                    begun = db.execute(
+                        BEGIN, {"boot": BOOT, "now_ms": now_ms()}).fetchall()
+                orders = begun
+        except sqlite3.Error as error:
+            logging.warning("orders wait: %s", error)
+        if orders:
+            result = run_order(*orders[0])
+        else:
+            time.sleep(0.5)
+
+
+def work_or_stop() -> None:
+    """Ends the program if the work fails, so that its service restarts it."""
+    try:
+        work(postbag.connect(PATH))
+    finally:
+        stop.set()
+
+
+handler_db = postbag.connect(PATH)
+handler_db.execute("""CREATE TABLE IF NOT EXISTS dose(
+    number INTEGER PRIMARY KEY, command TEXT NOT NULL, litres INTEGER NOT NULL,
+    boot TEXT NOT NULL, deadline_ms INTEGER, state TEXT NOT NULL)""")
+stop = threading.Event()
+threading.Thread(target=work_or_stop, daemon=True).start()
+postbag.Inbox(handler_db).on("commands", handle).run(stop)
+sys.exit(1)

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: MIT
+"""test_dosing.py Python|Node: the examples dosing.py and dosing.js.
+
+No relay runs; the tests store the commands, and read the outbox.
+"""
+import json
+import signal
+import time
+from pathlib import Path
+
+import languages
+import rig
+from node_tools import ROOT
+from test_handlers import BOOT, mono_ms
+
+FULL = ("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
+        " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
+
+
+class Dosing:
+    def setUp(self):
+        super().setUp()
+        self.apps = []
+        self.config = Path(self.folder, "gw.ini")
+        self.config.write_text(f"[postbag]\ndb = {self.db_path}\n[mqtt]\n"
+                               "uri = tcp://127.0.0.1:1\nclient_id = gw1\n")
+
+    def app(self):
+        self.apps.append(self.start(
+            ROOT / f"boards/host/examples/dosing{self.SUFFIX}", self.config,
+            name=f"app{len(self.apps)}"))
+        return self.apps[-1]
+
+    def kill(self):
+        self.apps[-1].signal(signal.SIGKILL)
+        self.apps[-1].popen.wait(rig.WAIT_S)
+
+    def order(self, litres, expires_ms=None):
+        """The amount is also the command's id."""
+        self.db.run(
+            "INSERT INTO inbox(consumer, id, topic, payload, content_hash,"
+            " received_ms, boot, mono_ms, expires_ms) VALUES ('commands', ?,"
+            " 'gw/gw1/cmd/dose', ?, zeroblob(32), 1, ?, ?, ?)", str(litres),
+            json.dumps({"litres": litres}), BOOT, mono_ms(), expires_ms)
+
+    def pumped(self):
+        return [int(word) for app in self.apps
+                for word in app.out().split()[1::2]]
+
+    def results(self, count):
+        rig.wait_for(lambda: self.count("outbox") >= count, "the results")
+        rows = self.db.rows(
+            "SELECT payload ->> 'command', payload ->> 'result' FROM outbox"
+            " WHERE topic = 'gw/gw1/evt/dose' AND priority = 1")
+        self.assertEqual((len(dict(rows)), len(rows)), (count, count))
+        self.assertEqual(self.count("dose"), 0)
+        return {int(command): result for command, result in rows}
+
+    def test_no_order_runs_twice_through_kills(self):
+        amounts = range(1, 21)
+        for litres in amounts:
+            self.order(litres)
+        for _ in range(5):
+            self.app()
+            before = len(self.pumped())
+            rig.wait_for(lambda before=before: len(self.pumped()) > before
+                         or self.count("outbox") == len(amounts), "a dose")
+            time.sleep(self.random.random() / 5)
+            self.kill()
+        self.app()
+        results, pumped = self.results(len(amounts)), self.pumped()
+        self.assertEqual(pumped, sorted(set(pumped)))
+        for litres, result in results.items():
+            self.assertIn(result, ("done", "interrupted") if litres in pumped
+                          else ("interrupted",))
+
+    def test_each_stored_state_gets_its_result_despite_a_full_outbox(self):
+        self.db.run(FULL)
+        self.order(1, expires_ms=3600000)
+        self.app()
+        self.wait_done(1)
+        rig.wait_for(lambda: self.count("dose WHERE state = 'done'"), "done")
+        self.kill()
+        self.assertAlmostEqual(self.db.value("SELECT deadline_ms FROM dose"),
+                               self.db.value("SELECT mono_ms FROM inbox")
+                               + 3600000, delta=rig.WAIT_S * 1000)
+        for litres, boot, deadline_ms, state in (
+                (2, None, None, "begun"), (3, "earlier", None, "waiting"),
+                (4, None, 1, "waiting"), (5, None, None, "waiting")):
+            self.db.run(
+                "INSERT INTO dose SELECT NULL, ?, ?, ifnull(?, boot), ?, ?"
+                " FROM dose WHERE litres = 1",
+                str(litres), litres, boot, deadline_ms, state)
+        self.app()
+        rig.wait_for(lambda: self.count("dose WHERE state = 'done'") == 2,
+                     "the last order is done")
+        self.db.run("DROP TRIGGER mock_limit")
+        self.assertEqual(self.results(5), {
+            1: "done", 2: "interrupted", 3: "not started", 4: "not started",
+            5: "done"})
+        self.assertEqual(self.pumped(), [1, 5])
+
+
+class Python(Dosing, languages.Python, languages.Case):
+    pass
+
+
+class Node(Dosing, languages.Node, languages.Case):
+    pass
+
+
+if __name__ == "__main__":
+    rig.main()
