@@ -44,11 +44,12 @@ check_name() {
         fail "$file is not valid for $1, so gateways cannot connect to that name.
 To upgrade a server that works, run this again with the name in that certificate.
 If no gateway uses the old name, change it with these commands, and run this again:
+    touch /etc/mosquitto/certs/$1.key
     postbag-ca issue $1
     install -m 640 -g mosquitto -t /etc/mosquitto/certs $1.pem $1.key && rm $1.pem $1.key
     sed -Ei 's,^(certfile) .*,\\1 /etc/mosquitto/certs/$1.pem,' $broker_file
     sed -Ei 's,^(keyfile) .*,\\1 /etc/mosquitto/certs/$1.key,' $broker_file
-    sed -Ei '/_BROKER/s,://[[:alnum:].-]+,://$1,' /etc/postbag-backend/*.env
+    sed -Ei '/\\/localhost:/b; /_BROKER/s,://[[:alnum:].-]+,://$1,' /etc/postbag-backend/*.env
     systemctl restart mosquitto"
 }
 
@@ -139,6 +140,15 @@ check_connection() {
     fail "the worker cannot connect to $(tls_urls | paste -sd,). Make $options agree" \
         "with the listener in $(files_with '(listener|port)\s'), run" \
         "'systemctl restart mosquitto', and run this again. OpenSSL reports: $said"
+}
+
+# A worker that uses localhost does not notice a wrong name.  Call this after
+# check_connection, which finds the port and the worker's certificate.
+check_public_name() {
+    broker_host=$1
+    reaches_broker_at "$1" ||
+        warn "this server cannot reach its broker at $1:$broker_port, so gateways may fail too;" \
+            "check the name, DNS and the firewall"
 }
 
 # A unit counts as started before its program has read the options and loaded the handler.

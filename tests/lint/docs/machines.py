@@ -77,15 +77,18 @@ class Shell(Reader):
 
 
 class Machine:
-    """A new Debian in the folder `root`.  `shell` exists while it runs."""
+    """A new Debian in the folder `root`.  `shell` exists while it runs.
+    With `original`, its disk is a copy of that stopped machine's."""
 
-    def __init__(self, folder, address, hosts):
+    def __init__(self, folder, address, hosts, original=None):
         self.folder = Path(folder)
         self.name, self.root = self.folder.name, self.folder / "root"
         self.nspawn = self.shell = self.init = None
         self.cgroups = []
         for part in "root", "upper", "work":
             (self.folder / part).mkdir(parents=True)
+        if original:
+            host("cp", "-aT", original.folder / "upper", self.folder / "upper")
         host("mount", "-t", "overlay", "overlay", self.root, "-o",
              f"lowerdir={DEBIAN},upperdir={folder}/upper,"
              f"workdir={folder}/work")

@@ -196,6 +196,21 @@ class Factory(Case):
                     self.assertIn(f"{owner}'s name",
                                   self.authority(verb, name))
 
+    def test_only_the_broker_is_valid_as_localhost(self):
+        self.shell("mkdir mosquitto/certs; cd mosquitto/certs;"
+                   " touch a.example.key 192.0.2.1.key")
+        for name, flag, verdict in (("a.example", "host", "does match"),
+                                    ("192.0.2.1", "ip", "does match"),
+                                    ("gw1", "host", "NOT match"),
+                                    ("backend", "host", "NOT match")):
+            with self.subTest(name):
+                self.authority("issue", name)
+                check = f"openssl x509 -in {name}.pem -noout -check"
+                self.assertIn("does match",
+                              self.shell(f"{check}{flag} {name}"))
+                self.assertIn(verdict,
+                              self.shell(f"{check}host localhost || true"))
+
     def test_revoke_ends_with_its_outcome(self):
         self.issue("a")
         self.assertRegex(self.authority("revoke", "a"), r"Revoked a\.\n\Z")

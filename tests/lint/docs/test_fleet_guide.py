@@ -80,9 +80,9 @@ class Case(harness.CliTest):
         return self.server.shell.output(
             f'env -C / runuser -u postgres -- psql {database} -Atc "{text}"')
 
-    def machine(self, role):
+    def machine(self, role, original=None):
         machine = machines.Machine(self.path(f"{role}-{len(self.machines)}"),
-                                   ADDRESSES[role], HOSTS)
+                                   ADDRESSES[role], HOSTS, original)
         self.machines.append(machine)
         self.addCleanup(machine.remove)
         return machine
@@ -234,8 +234,8 @@ class Fleet(Case):
 
     def let_the_service_and_staff_in(self):
         server, service = self.server.shell, self.python.shell
-        login, program, staff = re.split(
-            "The following SQL|## Your staff", ACCESS)
+        login, program, staff, _ = re.split(
+            "The following SQL|## Your staff|## Live values", ACCESS)
         server.follow(login)
         self.python.take(self.server, "root/shop.password")
         service.follow(program)

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""A running server gets a spare, a monitor and ordinary changes, under a real
-systemd."""
+"""A running server gets a clone, a spare, a monitor and ordinary changes,
+under a real systemd."""
 import re
 import shutil
 
+import git_history
+import machines
 import pages
 import rig
 import test_fleet_guide as guide
@@ -13,6 +15,7 @@ from test_server_faults import BACK_UP, NEW, OPTIONS
 
 SECOND_WORKER = pages.section(pages.read("docs/backend/operations.md"),
                               "### A second worker")
+UPGRADING = pages.read("docs/upgrading.md")
 BROKER = "mqtts://broker.example.com:8883"
 READY = "curl -s -w ' %{http_code}' localhost:8080/ready"
 READINGS = "SELECT count(*) FROM postbag_message WHERE topic LIKE '%/level'"
@@ -27,11 +30,14 @@ def units(said):
 
 
 class Case(faults.Case):
+    def install(self):
+        self.shell.run(INSTALL)
+
     def setUp(self):
         super().setUp()
         self.readings = 0
-        self.shell.run(
-            f"{INSTALL} && systemctl enable --now postbag-backend@main")
+        self.install()
+        self.shell.run("systemctl enable --now postbag-backend@main")
         self.shell.until(READY, "200")
         self.options = self.shell.output(f"cat {OPTIONS}")
 
@@ -63,8 +69,114 @@ class Case(faults.Case):
         spare.boot()
         return spare
 
+    def assert_live_server_gets_readings(self):
+        for _ in range(3):
+            self.put_readings()
+        self.assertEqual(int(self.sql(READINGS)), self.readings)
+        self.assert_worker_is_undisturbed()
+
+    def assert_worker_is_undisturbed(self):
+        self.assertNotIn("already connected", self.shell.output(
+            "grep backend /var/log/mosquitto/mosquitto.log"))
+
+    def assert_clone_takes_nothing(self):
+        """The clone's disk is a copy after a crash, as a snapshot is."""
+        self.server.crash()
+        clone = self.machine("spare", self.server)
+        self.server.boot()
+        self.shell = self.server.shell
+        self.shell.until(READY, "200")
+        clone.boot()
+        clone.shell.until(READY, "200")
+        self.assert_live_server_gets_readings()
+        clone.remove()
+
+    def assert_renewal_keeps_the_worker(self):
+        self.shell.run("postbag-ca issue broker.example.com &&"
+                       " cp broker.example.com.* /etc/mosquitto/certs &&"
+                       " rm broker.example.com.* && systemctl restart"
+                       " mosquitto postbag-backend@main")
+        self.shell.until(READY, "200")
+        self.put_readings()
+
+    def assert_live_values_reach_only_their_reader(self):
+        issue, watch = pages.only_block(
+            "docs/guides/access.md", "## Live values", "sh"
+        ).replace("\\\n", "").splitlines()
+        self.shell.run(f"{issue} && postbag-ca issue gw7")
+        self.shell.run(f"systemd-run -u watch -d sh -c \"{watch} >seen\"")
+        self.shell.until(
+            "for name in gw1 gw7; do mosquitto_pub -h broker.example.com"
+            " -p 8883 --cafile /etc/postbag-ca/ca.pem --cert gw7.pem --key"
+            " gw7.key -q 0 -t live/$name/level -m 21; done;"
+            " grep -c 'live/gw7/level 21' seen | sed '/^[01]$/!c twice'",
+            "twice")
+        self.assertNotIn("gw1", self.shell.output("cat seen"))
+        self.assert_live_server_gets_readings()
+        self.assertEqual(self.sql(
+            "SELECT topic FROM postbag_message WHERE topic LIKE 'live/%' UNION"
+            " SELECT name FROM postbag_gateway WHERE name = 'gw7'"), "")
+
+
+class NewServer(Case):
+    def test_clone_rehearsal_renewal_and_live_values(self):
+        self.add_gateway()
+        self.assert_clone_takes_nothing()
+        self.assert_live_values_reach_only_their_reader()
+        self.assert_renewal_keeps_the_worker()
+
+        spare = self.boot_spare()
+        self.assertIn("REHEARSAL", spare.shell.output(NEW_SERVER))
+        spare.shell.run("systemctl start postbag-backend@main")
+        spare.shell.until(READY, "200")
+        self.assert_live_server_gets_readings()
+
+
+class ServerOfRelease091(Case):
+    INSTALL_OLD = INSTALL.replace(f"{machines.SOURCE}/port", "/root/old")
+
+    def install(self):
+        git_history.extract("0.9.1", self.server.root / "root/old", "port")
+        self.shell.run(self.INSTALL_OLD)
+
+    def test_upgrade_switch_and_fall_back(self):
+        self.add_gateway()
+        self.shell.follow(SECOND_WORKER)
+        self.shell.run(BACK_UP)
+        state = ("tar -cP /etc/postbag* /etc/mosquitto /etc/hosts | sha256sum;"
+                 " systemctl show -p MainPID mosquitto")
+        old_state = self.shell.output(state)
+        self.assertIn("Installed, and restarted", self.shell.output(INSTALL))
+        self.assertEqual(self.shell.output(state), old_state)
+        self.assert_live_server_gets_readings()
+
+        options = "cat /etc/postbag-backend/*.env"
+        old_options = self.shell.output(options)
+        self.shell.follow(pages.section(UPGRADING, "## From 0.9.1 or older"))
+        self.assertEqual(self.shell.output(options), old_options.replace(
+            "broker.example.com", "localhost"))
+        self.assert_live_values_reach_only_their_reader()
+        self.assert_clone_takes_nothing()
+
+        self.shell.run("postbag-restore backup")
+        self.shell.commands(guide.RECOVER.replace("2 done", "1 done"))
+        self.wait_for_readings(self.readings)
+
+        self.shell.follow(pages.section(UPGRADING, "## Rolling back"))
+        self.assertEqual(self.shell.output(options), old_options)
+        self.shell.run(self.INSTALL_OLD)
+        self.assertIn("0.9.1", self.shell.output("postbag-backend --version"))
+        self.assert_renewal_keeps_the_worker()
+        self.assertEqual(int(self.sql(READINGS)), self.readings)
+
 
 class Spare(Case):
+    """The worker uses the broker's public name, as on an older server."""
+
+    def install(self):
+        self.shell.run(
+            f"{INSTALL} && sed -i s/localhost/broker.example.com/ {OPTIONS}")
+
     def assert_warns_first(self, said, broker):
         self.assertRegex(
             said.partition("systemctl")[0],
@@ -91,11 +203,7 @@ class Spare(Case):
         with self.subTest("its worker is started despite the warning"):
             spare.shell.run("systemctl enable --now postbag-backend@main")
             spare.shell.until(READY, "200")
-            for _ in range(3):
-                self.put_readings()
-            self.assertEqual(int(self.sql(READINGS)), self.readings)
-            self.assertNotIn("already connected", self.shell.output(
-                "grep backend /var/log/mosquitto/mosquitto.log"))
+            self.assert_live_server_gets_readings()
         with self.subTest("a server with a worker makes backups"):
             spare.shell.run("systemctl is-active postbag-backup.timer")
         with self.subTest("the next rehearsal"):
@@ -180,9 +288,9 @@ class Steps(Case):
                 (["you replaced", "'retire'", "recover"], [True, True, True]),
                 (["Cancel", "dose", "own tables", "ALTER DATABASE", setting],
                  [False, True, True]),
-                (["REHEARSAL", "/etc/hosts", "revoke", "old server",
+                (["REHEARSAL", "revoke", "old server",
                   "gateways connect to", "bill:handle"], [False, False, True]),
-                (["away", "ca.key"], [False, False, False])):
+                (["away", "ca.key", "/etc/hosts"], [False, False, False])):
             for word in words:
                 with self.subTest(word):
                     self.assertEqual(
@@ -256,8 +364,7 @@ class Changes(Case):
         for port in "8080", "8081":
             shell.until(READY.replace("8080", port), "200")
         self.put_readings()
-        self.assertNotIn("already connected", shell.output(
-            "grep backend /var/log/mosquitto/mosquitto.log"))
+        self.assert_worker_is_undisturbed()
         self.assertRegex(shell.output(INSTALL), "restarted.*@main.*@second")
         self.assert_refused("postbag-replace backend2", "not a gateway")
 

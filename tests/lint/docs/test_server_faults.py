@@ -31,11 +31,31 @@ class Install(Case):
 
     def test_mistyped_name(self):
         self.assertRegex(self.shell.output(INSTALL.replace("broker", "brkr")),
+                         "(?s)warning.*brkr.example.com.*DNS.*Installed")
+        self.shell.run(f"cp {OPTIONS} before")
+        self.assert_printed_commands_repair("not valid for broker.example.com")
+        self.shell.run(f"cmp {OPTIONS} before && grep //localhost: before")
+
+    def test_mistyped_name_in_the_options_of_the_workers(self):
+        mistyped = INSTALL.replace("broker", "brkr")
+        self.shell.run(
+            f"{mistyped} && sed -i s/localhost/brkr.example.com/ {OPTIONS}")
+        self.assertRegex(self.shell.output(mistyped),
                          "(?s)warning.*/etc/hosts.*Installed")
         second = OPTIONS.replace("main", "second")
         self.shell.run(f"cp {OPTIONS} {second}")
         self.assert_printed_commands_repair("not valid for broker.example.com")
         self.shell.run(f"cmp {OPTIONS} {second}")
+
+    def test_own_certificate_of_the_broker_lacks_localhost(self):
+        self.assertNotIn("cannot reach", self.shell.output(INSTALL))
+        self.shell.run(
+            f"rm {OPTIONS} && env -C /etc/mosquitto/certs {NEW} -subj"
+            " /CN=broker.example.com -CA ca.pem -CAkey /etc/postbag-ca/ca.key"
+            " -keyout broker.example.com.key -out broker.example.com.pem &&"
+            " chmod 640 /etc/mosquitto/certs/*.key &&"
+            " systemctl restart mosquitto")
+        self.assert_works()
 
     def test_database_of_another_role(self):
         self.sql("CREATE DATABASE fleet", "postgres")
