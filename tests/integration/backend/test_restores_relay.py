@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 import backend
+import pages
 import rig
 import services
 import test_settings
@@ -22,6 +23,7 @@ receipt_window = 16
 ack_delay_ms = 50
 health_interval_s = 5
 keep_s = 7d"""
+DROPPED = "SELECT sum(dropped) FROM outbox_cursor"
 PUMP = """
 [consumer pump]
 filter = gw/{name}/cmd/pump
@@ -264,6 +266,59 @@ class Verdicts(Case):
         self.assertCountEqual(self.losses(), ["first", "later"])
         self.wait_rows("postbag_message WHERE topic = 'gw/whole/data'",
                        len(whole.readings))
+
+    def skip_values(self, board):
+        """While the broker stalls, newer values replace reserved ones. They
+        form more ranges than one save can list, so most are summed up."""
+        insert = ("INSERT INTO outbox(topic, payload, coalesce)"
+                  f" SELECT 'gw/{board.name}/level', 'x', value"
+                  " FROM json_each(?)")
+        names = [f"level{n}" for n in range(40)]
+        self.mosquitto.signal(signal.SIGSTOP)
+        board.sql(insert, json.dumps(
+            [None] * 200 + [each for name in names for each in (None, name)]))
+        rig.wait_for(lambda: board.sql(
+            "SELECT 1 FROM outbox_cursor"
+            " WHERE sent_hi >= (SELECT max(seq) FROM outbox)"), "reserved")
+        board.sql(insert, json.dumps(names))
+        self.mosquitto.signal(signal.SIGCONT)
+        rig.wait_for(lambda: board.sql(DROPPED) == [40], "the drops")
+
+    def test_drops_counted_twice_hide_a_loss_but_not_from_recover(self):
+        """Each board loses 3 readings to a restore, and has skipped 40 values.
+        A restart before their receipts counts those values again."""
+        worker = self.run_worker()
+        options = pages.edited(OPTIONS + "\nwindow = 200\nack_batch = 1000",
+                               receipt_window=1000, ack_delay_ms=2000)
+        steady, restarted = (Board(self, name, options=options)
+                             for name in ("steady", "restarted"))
+        self.send(3, *self.boards)
+        worker.end()
+        for board in self.boards:
+            self.skip_values(board)
+        restarted.relay.end()
+        worker = self.run_worker()
+        self.wait_rows("postbag_message WHERE topic LIKE '%/level'", 2 * 280)
+        self.await_report(steady)
+        self.back_up()
+        restarted.start()
+        self.send(3, *self.boards)
+        self.assertEqual(steady.sql(DROPPED), [40])
+        self.assertGreaterEqual(restarted.sql(DROPPED)[0], 40 + 3)
+        worker.end()
+        self.restore()
+        self.run_worker()
+
+        def is_judged():
+            self.send(1, *self.boards)
+            return list(self.losses()) == ["steady"] and self.sql(
+                "SELECT 1 FROM postbag_mark WHERE gateway = 'restarted'"
+                " AND unsent > 40")
+        rig.wait_for(is_judged, "the verdicts", interval=0.5)
+        readings = "postbag_message WHERE topic = 'gw/restarted/data'"
+        self.wait_rows(readings, len(restarted.readings) - 3)
+        self.recover("--wait", 0)
+        self.wait_rows(readings, len(restarted.readings))
 
 
 class Failover(Case):
