@@ -79,7 +79,7 @@ class Pages(harness.CliTest):
 
     def test_no_example_turns_automatic_checkpoints_off(self):
         """docs/connection.md says to leave them on."""
-        texts = {path: "".join(block[-1] for block in pages.FENCE.findall(text))
+        texts = {path: "".join(code for _, code in pages.FENCE.findall(text))
                  for path, text in PAGES.items()}
         texts |= {path: pages.read(path) for path in pages.files(
             ".c", ".cpp", ".go", ".js", ".lua", ".py", ".rs", ".sh", ".sql")
