@@ -97,7 +97,8 @@ class LiveValues(rig.Case):
     def test_values_push_out_no_message_of_an_absent_subscriber(self):
         broker = self.keep(rig.DefaultBroker(
             self.folder, lines=["max_queued_messages 100"]))
-        server = broker.client("mosquitto_sub", "-c", "-i", "server", "-t", "#")
+        server = broker.client(
+            "mosquitto_sub", "-c", "-i", "server", "-t", "#")
         subprocess.run([*server, "-E"], check=True, timeout=rig.WAIT_S)
         watcher = self.subscriber(broker, topic="live/#")
         self.relay(broker.uri(), TEN_A_SECOND if rig.FULL else FLOOD)

@@ -49,7 +49,8 @@ class Resets(routes.Case):
         self.assertGreater(min(mixed["qos0"], mixed["qos1"]), RESETS)
         if IS_SANITIZED:
             stored = self.send(scheme, "stored")
-            self.assertLessEqual(live["growth"], stored["growth"] + NOISE_BYTES)
+            self.assertLessEqual(live["growth"],
+                                 stored["growth"] + NOISE_BYTES)
 
     def test_resets_over_tcp(self):
         self.check("tcp")
