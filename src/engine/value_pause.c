@@ -64,8 +64,8 @@ void postbag__value_pause_link_up(
         return;
     /* If an attempt to connect has failed meanwhile, this was an outage. */
     if (l->ends == p->ends) {
-        pause_s =
-            (uint32_t)greater(FIRST_S, lesser(2 * p->length_s, LONGEST_S));
+        pause_s = (uint32_t)greater(
+            FIRST_S, lesser(INT64_C(2) * p->length_s, LONGEST_S));
         p->length_s = pause_s;
     }
     p->is_due = 0;

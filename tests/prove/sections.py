@@ -56,8 +56,8 @@ ROUNDS = (
              share="consumers_receipts|integration_(backlog|basics|broker"
              "|claims|commands_(handlers|kill|pull|slow|storage)|damage$"
              "|disk_full|dosing_kills"
-             "|existing_firmware|fleet|ids|limits|links|live_values|messages"
-             "|promises|routes|slow_link|takeover|tls|writers)"),
+             "|existing_firmware|fleet|ids|limits|links|live_values"
+             "|messages|promises|routes|slow_link|takeover|tls|writers)"),
      Section("backend", "backend_",
              "the back end and its fleet, on paho-mqtt 1.6 and 2",
              share="backend_(fleet|properties|remote_relay)"),

@@ -93,7 +93,8 @@ int main(int argc, char **argv)
     demand(postbag_paho_new(&t, &config, NULL) == POSTBAG_OK, "no transport");
     recorder_init(&recorder);
     while (recorder.ups < strtoul(argv[3], NULL, 10)) {
-        unsigned ups = recorder.ups, losts = recorder.losts;
+        unsigned ups = recorder.ups;
+        unsigned losts = recorder.losts;
 
         connect.generation++;
         demand(t->ops->connect(t, &connect, &recorder.events) == POSTBAG_OK,

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests postbag_publish_live: its results, and how values share the link with stored
  * messages. */
-#include <sys/stat.h>
-
 #include "base/live_path.h"
 #include "live_values.h"
 
@@ -45,7 +43,7 @@ CASE(test_values_are_copied_and_leave_in_order_without_an_envelope)
     come_up(d);
     d->out->on_value = expect_next_number;
     d->out->on_value_ctx = &next;
-    for (; payload < '5'; payload++)
+    for (; payload != '5'; payload++)
         assert_ok(postbag_publish_live(d->p, &m));
     step_ms(d, 1);
     assert_int_equal(next, '5');
@@ -209,39 +207,37 @@ CASE(test_every_value_is_sent_or_counted_when_the_queue_overflows)
     assert_int_equal(d->out->values, 1);
 }
 
-static ino_t state_file(const struct engine_fixture *d, char *text, size_t size)
+static void read_state(const struct engine_fixture *d, char *text, size_t size)
 {
     char path[300];
-    struct stat s;
 
     assert_ok(
         postbag__live_path(d->t.folder, d->t.path, "main", path, sizeof(path)));
     FILE *f = fopen(path, "r");
     assert_non_null(f);
     text[fread(text, 1, size - 1, f)] = '\0';
-    assert_ok(fstat(fileno(f), &s));
     (void)fclose(f);
-    return s.st_ino;
 }
 
 CASE(test_drops_alone_do_not_rewrite_a_state_file_on_flash)
 {
-    char before[8192], after[8192];
+    char before[8192];
+    char after[8192];
 
     d->c.run_dir = d->t.folder;
     come_up(d);
     d->out->qos0_err = POSTBAG_EAGAIN;
     step_ms(d, 60000);
-    (void)state_file(d, before, sizeof(before));
+    read_state(d, before, sizeof(before));
     for (int i = 0; i < 10; i++) {
         assert_ok(publish(d));
         step_ms(d, 3000);
     }
-    (void)state_file(d, after, sizeof(after));
+    read_state(d, after, sizeof(after));
     assert_string_equal(after, before);
     put_rows(d, "t", 1, 0);
     step_ms(d, 3000);
-    (void)state_file(d, after, sizeof(after));
+    read_state(d, after, sizeof(after));
     assert_has(after, "\nlive_dropped=10 ");
 }
 
