@@ -222,6 +222,18 @@ class Meter(rig.Case):
         self.assertEqual(len(self.objects("ack")), 1)
         self.assertEqual(self.credit(), OLD_CREDIT + 1)
 
+    def test_live_values_arrive_with_qos_0_and_are_not_stored(self):
+        self.prepare(keep_s="1d")
+        self.start()
+        rig.wait_for(lambda: self.received("power").count('{"w":230}') >= 3,
+                     "live values")
+        self.assertEqual(set(re.findall(
+            r"from M42 \(d0, (q\d).*'acme/M42/power'", self.mosquitto.err())),
+            {"q0"})
+        self.assertCountEqual(
+            self.database().rows("SELECT DISTINCT topic FROM outbox"),
+            [("acme/M42/reading",), ("acme/M42/status",)])
+
     def test_status_follows_the_connection(self):
         def wait_status(*states):
             rig.wait_for(lambda: self.received("status") == list(states),

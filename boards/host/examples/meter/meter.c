@@ -63,6 +63,17 @@ static int store_reading(int total_wh)
     return end_transaction(failed || postbag_put(writer, &m, NULL));
 }
 
+/* Sends a value that may be lost, and writes nothing to flash. */
+static void publish_power(int watts)
+{
+    char json[30];
+    char topic[TOPIC_BYTES];
+
+    (void)snprintf(json, sizeof(json), "{\"w\":%d}", watts);
+    struct postbag_message m = message(topic, "power", json);
+    (void)postbag_publish_live(app->engine, &m); /* fails while offline */
+}
+
 static int store_status(const char *status)
 {
     char topic[TOPIC_BYTES];
@@ -190,6 +201,7 @@ static void run(void)
 {
     for (unsigned tick = 0; !is_stopping; tick++) {
         announce_online();
+        publish_power(230);
         /* If this fails, the next total still includes the energy. */
         if (tick % TICKS_PER_READING == 0)
             (void)store_reading(1234);
