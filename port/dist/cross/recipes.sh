@@ -83,9 +83,10 @@ build_gcc() {
     sed '/\*\//q' libgcc/soft-fp/soft-fp.h >"$licenses/soft-fp"
 }
 
+# Paho defines its own bool, which is a keyword in C23, the default from gcc 15 on.
 # Up to 1.3.12, Paho has functions with the names of libuuid's.
 build_paho() {
-    cmake -S . -B cross "${cmake_options[@]}" -DPAHO_WITH_SSL=ON \
+    cmake -S . -B cross "${cmake_options[@]}" -DCMAKE_C_STANDARD=11 -DPAHO_WITH_SSL=ON \
         -DPAHO_BUILD_STATIC=ON -DPAHO_BUILD_SHARED=OFF -DPAHO_ENABLE_TESTING=OFF
     cmake --build cross -j "$jobs" --target paho-mqtt3as-static
     "$triplet-objcopy" --localize-symbol=uuid_{generate,unparse} \

@@ -110,7 +110,7 @@ class Cxx(Case):
         self.assert_delivers("make")
 
     def test_toolchain_file_of_a_board(self):
-        """The stand-in's compilers are Debian's, and get their names back."""
+        """The stand-in's compilers get the names of Debian's."""
         self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.16)\n"
                    "project(firmware)\nadd_executable(firmware main.cpp)\n")
         self.write("main.cpp", "#include <cstdlib>\n#include <iostream>\n"
