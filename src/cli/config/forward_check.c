@@ -2,6 +2,7 @@
 /* See forward_check.h. */
 #include "config/forward_check.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,12 +10,20 @@
 
 #include "base/topicfilter.h"
 #include "common/error.h"
+#include "common/out.h"
 #include "config/no_proxy.h"
 #include "config/rules.h"
 
+OUT_FORMAT(3, 4)
 static int refuse(
-    const struct config *c, const struct section *s, const char *text)
+    const struct config *c, const struct section *s, const char *format, ...)
 {
+    char text[512];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
     return cli_error(
         CLI_USAGE, "%s:%d: [forward %s]: %s", c->path, s->line, s->name, text);
 }
@@ -75,6 +84,18 @@ struct placed {
     const struct checked *in;
     const struct rule *rule;
 };
+
+enum { RULE_TEXT_BYTES = 420 };
+
+/* Describe the rule for a message, such as "a/# out to gw/a/#".  Returns `out`. */
+static const char *describe(const struct rule *r, char out[RULE_TEXT_BYTES])
+{
+    const char *incoming = r->is_source[LOCAL] ? "both with" : "in from";
+
+    (void)snprintf(out, RULE_TEXT_BYTES, "%.200s %s %.200s", r->filter[LOCAL],
+        r->is_source[REMOTE] ? incoming : "out to", r->filter[REMOTE]);
+    return out;
+}
 
 static int overlap(
     struct placed a, enum side a_side, struct placed b, enum side b_side)
@@ -159,38 +180,26 @@ static int duplicates(struct placed a, struct placed b)
 static int check_rules(const struct config *c, struct placed a, struct placed b)
 {
     const char *broker = echoing_broker(c, a, b);
-    char text[512];
+    char rule[RULE_TEXT_BYTES];
 
     if (feeds(c, a, b))
-        (void)snprintf(text, sizeof(text),
+        return refuse(c, a.in->section,
             "a loop: uri is also the broker of [mqtt], where the filter of "
-            "[forward %s] matches the forwarded topics; set a prefix that it "
-            "does not match",
-            b.in->section->name);
-    else if (broker != NULL)
-        (void)snprintf(text, sizeof(text),
+            "[forward %s] (%.80s) matches the topics that the rule %.160s "
+            "forwards; set a prefix that it does not match",
+            b.in->section->name,
+            b.rule->filter[b.rule->is_source[LOCAL] ? LOCAL : REMOTE],
+            describe(a.rule, rule));
+    if (broker != NULL)
+        return refuse(c, a.in->section,
             "a loop: the way out (%.80s) and the way in (%.80s) overlap at the "
             "%s broker, which needs MQTT 5; change mqtt_version, or separate "
             "the topics",
             a.rule->filter[LOCAL], b.rule->filter[LOCAL], broker);
-    else
-        return CLI_OK;
-    return refuse(c, a.in->section, text);
+    return CLI_OK;
 }
 
 /* ---- advice ------------------------------------------------------------ */
-
-enum { RULE_TEXT_BYTES = 420 };
-
-/* Describe the rule for a warning, such as "a/# out to gw/a/#".  Returns `out`. */
-static const char *describe(const struct rule *r, char out[RULE_TEXT_BYTES])
-{
-    const char *incoming = r->is_source[LOCAL] ? "both with" : "in from";
-
-    (void)snprintf(out, RULE_TEXT_BYTES, "%.200s %s %.200s", r->filter[LOCAL],
-        r->is_source[REMOTE] ? incoming : "out to", r->filter[REMOTE]);
-    return out;
-}
 
 static void warn(const struct config *c, struct placed p, const char *text)
 {
@@ -300,11 +309,13 @@ static int check_pair(
     int code = CLI_OK;
 
     if (a != b && is_same_client(a->mqtt, b->mqtt))
-        return refuse(c, a->section, "another forward has the same client_id");
+        return refuse(c, a->section, "[forward %s] has the same client_id",
+            b->section->name);
     if (a != b && a->section->keys.forward.remote_state_topic != NULL &&
         b->section->keys.forward.remote_state_topic != NULL)
-        return refuse(
-            c, a->section, "only one forward can have remote_state_topic");
+        return refuse(c, a->section,
+            "[forward %s] has remote_state_topic too; only one forward can",
+            b->section->name);
     for (size_t i = 0; i < a->rules.count && code == CLI_OK; i++) {
         for (size_t j = 0; j < b->rules.count && code == CLI_OK; j++) {
             const struct placed first = {a, &a->rules.list[i]};
@@ -322,23 +333,44 @@ static int check_pair(
     return code;
 }
 
-/* Whether a forwarding rule and a consumer would receive the same message from the
- * remote broker on one connection.  That cannot work: the message has only one
- * PUBACK, so the rule and the consumer cannot acknowledge it separately. */
-static int shares_commands(const struct config *c, const struct rules *r)
+/* Returns a consumer that would receive the same message as the rule, from the
+ * remote broker on one connection, or NULL.  That cannot work: the message has only
+ * one PUBACK, so the rule and the consumer cannot acknowledge it separately. */
+static const struct section *rival_of(
+    const struct config *c, const struct rule *r)
 {
-    for (int i = 0; i < c->section_count && config_has_single_connection(c);
-         i++) {
+    if (!r->is_source[REMOTE] || !config_has_single_connection(c))
+        return NULL;
+    for (int i = 0; i < c->section_count; i++) {
         const struct section *s = &c->sections[i];
 
-        for (size_t j = 0; s->type == SECTION_CONSUMER && j < r->count; j++)
-            if (r->list[j].is_source[REMOTE] &&
-                postbag__filters_overlap(
-                    postbag__filter_topics(s->keys.consumer.filter),
-                    postbag__filter_topics(r->list[j].filter[REMOTE])))
-                return 1;
+        if (s->type == SECTION_CONSUMER &&
+            postbag__filters_overlap(
+                postbag__filter_topics(s->keys.consumer.filter),
+                postbag__filter_topics(r->filter[REMOTE])))
+            return s;
     }
-    return 0;
+    return NULL;
+}
+
+/* A second connection is no remedy, because a broker that takes the client ID from
+ * the login lets the two evict each other. */
+static int check_consumers(const struct config *c, const struct checked *f)
+{
+    char rule[RULE_TEXT_BYTES];
+
+    for (size_t i = 0; i < f->rules.count; i++) {
+        const struct section *s = rival_of(c, &f->rules.list[i]);
+
+        if (s != NULL)
+            return refuse(c, f->section,
+                "the rule %.160s overlaps the filter %.80s of [consumer %s], "
+                "and both must share a single connection; narrow the rule, or "
+                "remove that consumer",
+                describe(&f->rules.list[i], rule), s->keys.consumer.filter,
+                s->name);
+    }
+    return CLI_OK;
 }
 
 int forward_transport(const struct config *c, const struct section *s,
@@ -351,12 +383,12 @@ int forward_transport(const struct config *c, const struct section *s,
     mqtt.client_id = client_id;
     no_proxy_apply(mqtt.uri);
     if (postbag_paho_new(out, &mqtt, &why) != POSTBAG_OK)
-        return refuse(c, s, why.text);
+        return refuse(c, s, "%s", why.text);
     if ((*out)->ops->check_receiving(*out, &why) == POSTBAG_OK)
         return CLI_OK;
     (*out)->ops->destroy(*out);
     *out = NULL;
-    return refuse(c, s, why.text);
+    return refuse(c, s, "%s", why.text);
 }
 
 static int is_topic(const char *text)
@@ -389,9 +421,6 @@ static const char *objection_to(const struct config *c, const struct checked *f)
     if (rules_have_source(&f->rules, REMOTE) && c->mqtt.client_id == NULL)
         return "the way in needs client_id in [mqtt], so that the broker keeps "
                "its messages while the device is offline";
-    if (shares_commands(c, &f->rules))
-        return "with a single connection, the way in must not overlap the "
-               "filter of a consumer";
     return NULL;
 }
 
@@ -405,7 +434,8 @@ static int check_one(const struct config *c, const struct checked *f)
         return code;
     t->ops->destroy(t);
     const char *objection = objection_to(c, f);
-    return objection != NULL ? refuse(c, f->section, objection) : CLI_OK;
+    return objection != NULL ? refuse(c, f->section, "%s", objection)
+                             : check_consumers(c, f);
 }
 
 static int check_all(const struct config *c, int advises)
