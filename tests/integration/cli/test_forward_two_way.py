@@ -47,7 +47,8 @@ class WayIn(TwoWayCase):
         self.wait_counters(forwarded_in=6, forwarded=2)
 
     def test_unstorable_message_counts_as_lost_and_later_messages_pass(self):
-        self.begin()
+        # From 2.1 on, mosquitto's default limit is 2 MB.
+        self.begin(upstream=["max_packet_size 4000000"])
         self.bridge("# in 1 a/ gw/", postbag="max_payload = 300000",
                     forward=f"[forward b]\nuri = {self.local.uri()}\n"
                     'topic = # in 1 "" gw/')
