@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "last_checked.h"
 #include "tls_state.h"
 #include "workarounds/workarounds.h"
 
@@ -240,12 +241,10 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t)
 /* Returns a hint at the likely cause of OpenSSL's handshake error `reason`, or ""
  * if there is none.  The hint is worded as a question, and is appended to the error
  * text. */
-static const char *hint(const struct paho *t, const char *reason)
+static const char *hint(const char *reason)
 {
     static const char *const no_tls[] = {
         "unexpected eof", "wrong version number", "packet length too long"};
-    if (!postbag__paho_tls_is_begun(t))
-        return "; is there a second copy of OpenSSL, in Paho?";
     for (size_t i = 0; i < sizeof(no_tls) / sizeof(no_tls[0]); i++) {
         if (strncmp(reason, no_tls[i], strlen(no_tls[i])) == 0)
             return "; does this port speak TLS?";
@@ -267,8 +266,15 @@ static int on_error(const char *line, size_t len, void *ctx)
     if (line == NULL || t->tls == NULL)
         return 1;
     const char *colon = memchr(line, ':', (size_t)(end - line));
-    (void)snprintf(text, sizeof(text), "%.*s%s",
-        (int)((colon != NULL ? colon : end) - line), line, hint(t, line));
+    int reason_len = (int)((colon != NULL ? colon : end) - line);
+    if (postbag__paho_tls_is_begun(t))
+        (void)snprintf(
+            text, sizeof(text), "%.*s%s", reason_len, line, hint(line));
+    else
+        (void)snprintf(text, sizeof(text),
+            "%.*s; is Paho %s newer than " LAST_CHECKED
+            ", or does it have a second copy of OpenSSL?",
+            reason_len, line, postbag_paho_version(NULL));
     record_error(t->tls, text);
     return 1;
 }

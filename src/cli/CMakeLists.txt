@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The postbag command.  It uses the library's public headers, base/, bridge/,
-# port/app/ini/, port/app/{remote,run_dir}.h and port/paho/text.h.  Tests link
+# port/app/ini/, port/app/{remote,run_dir}.h and a few headers of port/paho.  Tests link
 # postbag_cli_parts; it is an archive so that they get only the objects they use,
 # and can replace common/error.c.
 file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS

@@ -10,6 +10,10 @@ list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
 if(POSTBAG_SANITIZE)
   list(REMOVE_ITEM tests outcome)
 endif()
+# It uses LD_PRELOAD too, and alters a shared Paho with TLS.
+if(POSTBAG_SANITIZE OR POSTBAG_STATIC OR CMAKE_CROSSCOMPILING OR NOT POSTBAG_WITH_TLS)
+  list(REMOVE_ITEM tests unknown_paho)
+endif()
 foreach(name ${tests})
   add_test(NAME cli_${name} COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py --verbose)
@@ -27,6 +31,13 @@ if(NOT POSTBAG_SANITIZE)
   target_link_libraries(test_mock_adjtimex PRIVATE postbag_build)
   set_property(TEST cli_boot_state APPEND PROPERTY ENVIRONMENT
     "POSTBAG_MOCK_ADJTIMEX=$<TARGET_FILE:test_mock_adjtimex>")
+endif()
+
+if(TEST cli_unknown_paho)
+  add_library(test_paho_sendmsg MODULE paho_sendmsg.c)
+  target_link_libraries(test_paho_sendmsg PRIVATE postbag_build)
+  set_property(TEST cli_unknown_paho APPEND PROPERTY ENVIRONMENT
+    "POSTBAG_PAHO_SENDMSG=$<TARGET_FILE:test_paho_sendmsg>")
 endif()
 
 set_tests_properties(cli_commands cli_forward_kill cli_forward_rules
