@@ -13,7 +13,7 @@ RECEIVE_MAXIMUM = 16
 class PacketLimit(rig.Case):
     def setUp(self):
         super().setUp()
-        self.link = self.broker()
+        self.link = self.broker(lines=[f"max_packet_size {64 * MIB}"])
         self.firmware = self.gateway(self.link.uri(), "commands=cmd/#")
         self.firmware.wait_err("inbound link: subscribed")
         self.own = self.database()

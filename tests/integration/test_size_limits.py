@@ -58,7 +58,8 @@ class SizeLimits(rig.Case):
             self.assertIn(f"column {column} has more than 8388608", row[3])
 
     def test_payload_of_9_mib_is_sent_if_max_payload_allows_it(self):
-        self.gateway(self.broker().uri(), f"max_payload={9 * MIB}")
+        broker = self.broker(lines=[f"max_packet_size {10 * MIB}"])
+        self.gateway(broker.uri(), f"max_payload={9 * MIB}")
         db = self.database()
         db.run("INSERT INTO outbox(topic, payload)"
                " VALUES ('t', zeroblob(?))", 9 * MIB)

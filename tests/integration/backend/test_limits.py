@@ -304,6 +304,8 @@ class Short(workers.Case):
             self.count("postbag_dead WHERE error LIKE '%not valid text'"), 3)
 
     def test_worker_without_memory_names_a_remedy_that_works(self):
+        self.mosquitto = self.keep(rig.DefaultBroker(
+            self.folder, "generous", ["max_packet_size 100000000"]))
         small = ["prlimit", f"--data={160 * MIB}", *PROGRAM]
         worker = self.worker(url="backend.db", program=small)
         self.send(message(1, bytes(80_000_000)), message(1, gateway="b"))
