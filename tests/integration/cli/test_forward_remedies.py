@@ -53,15 +53,15 @@ class FleetGateway(ForwardCase):
         site.until(topic)
 
     def send(self, topic):
-        self.publish(f"gw/gw7/{topic}", topic, "-u", "backend", "-V", "5", "-D",
-                     "publish", "user-property", "id", "1",
+        self.publish(f"gw/gw7/{topic}", topic, "-u", "backend", "-V", "5",
+                     "-D", "publish", "user-property", "id", "1",
                      broker=self.upstream)
 
     def test_narrowed_rule_works_beside_the_commands(self):
         self.assert_refused("# in 0", (
             "[forward site]: the rule # in from # overlaps the filter"
-            " gw/gw7/cmd/# of [consumer commands], and both must share a single"
-            " connection; narrow the rule, or remove that consumer"))
+            " gw/gw7/cmd/# of [consumer commands], and both must share a"
+            " single connection; narrow the rule, or remove that consumer"))
         self.assert_refused('postbag/# both 1 "" gw/gw7/', (
             "postbag/# both with gw/gw7/postbag/# overlaps the filter"
             " gw/gw7/postbag/do/+ of [consumer postbag]"))
@@ -82,13 +82,14 @@ class FleetGateway(ForwardCase):
 class Sections(ForwardCase):
     def assert_refused(self, words, rule, local="tcp://127.0.0.1:1", more=""):
         self.refused(USAGE, words, "relay", "--check", "-c", self.configure(
-            "fine out 1 a/ b/", rule, local=local, upstream="tcp://127.0.0.1:2",
-            forward=more))
+            "fine out 1 a/ b/", rule, local=local,
+            upstream="tcp://127.0.0.1:2", forward=more))
 
     def test_both_sections_of_a_conflict_are_named(self):
         for line, words in (
                 ("client_id = x", "[forward b] has the same client_id"),
-                ("remote_state_topic = x", "[forward b] has remote_state_topic")):
+                ("remote_state_topic = x",
+                 "[forward b] has remote_state_topic")):
             self.assert_refused(words, "a", more=(
                 f"{line}\n[forward b]\nuri = tcp://127.0.0.1:1\n"
                 f"topic = b\n{line}"))

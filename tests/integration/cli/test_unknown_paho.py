@@ -144,7 +144,8 @@ class Refusals(Case):
             cwd=self.folder, capture_output=True, check=True)
         port = rig.free_port()
         self.broker("allow_anonymous true", f"listener {port} 127.0.0.1",
-                    f"certfile {self.folder}/pem", f"keyfile {self.folder}/key")
+                    f"certfile {self.folder}/pem",
+                    f"keyfile {self.folder}/key")
         self.assert_refuses(words, f"ssl://127.0.0.1:{port}",
                             f"ca_file = {self.folder}/pem\n")
 
