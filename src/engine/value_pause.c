@@ -37,7 +37,7 @@ void postbag__value_pause_note(
 }
 
 void postbag__value_pause_hang_up(
-    struct value_pause *p, const struct link *l, int64_t now_us)
+    struct value_pause *p, const struct link *l, int64_t seq, int64_t now_us)
 {
     int points_to_values =
         l->error_code == POSTBAG_EREFUSED || now_us < p->new_topic_us;
@@ -47,7 +47,10 @@ void postbag__value_pause_hang_up(
             postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
                 "a live value on %s may have caused the disconnect",
                 p->topics[i].name);
-    if (!points_to_values || now_us - p->end_us > FORGET_US)
+    p->is_same_message = seq != 0 && seq == p->seq;
+    p->seq = seq;
+    if (!p->is_same_message &&
+        (!points_to_values || now_us - p->end_us > FORGET_US))
         p->length_s = 0;
     p->is_due = 1;
     p->ends = l->ends;
@@ -63,7 +66,7 @@ void postbag__value_pause_link_up(
     if (!p->is_due)
         return;
     /* If an attempt to connect has failed meanwhile, this was an outage. */
-    if (l->ends == p->ends) {
+    if (l->ends == p->ends || p->is_same_message) {
         pause_s = (uint32_t)greater(
             FIRST_S, lesser(INT64_C(2) * p->length_s, LONGEST_S));
         p->length_s = pause_s;

@@ -14,6 +14,9 @@
  * - The broker gave a reason, or hung up soon after the first value of a topic.
  * - The next attempt to connect succeeds.
  *
+ * The pause also doubles if the same stored message is cut off again.  On a slow link,
+ * a poison message may need more than one pause to fail without values beside it.
+ *
  * A zeroed struct is ready for use.
  */
 #ifndef POSTBAG_SRC_VALUE_PAUSE_H
@@ -37,6 +40,10 @@ struct value_pause {
      * hang-up. */
     int is_due;
     uint32_t ends;
+    /* The oldest message in flight at the last hang-up, or 0, and whether it was also
+     * the oldest at the hang-up before. */
+    int64_t seq;
+    int is_same_message;
     uint32_t length_s; /* the length that a repeat doubles, or 0 */
     int64_t end_us;    /* when the latest pause ends */
 };
@@ -44,9 +51,10 @@ struct value_pause {
 /* Records a sent value, which may cause a hang-up until until_us. */
 void postbag__value_pause_note(
     struct value_pause *p, const char *topic, int64_t until_us);
-/* Call when the broker has hung up soon after a value.  Logs the recent topics. */
+/* Call when the broker has hung up soon after a value.  Logs the recent topics.
+ * `seq` is the oldest stored message that was in flight, or 0. */
 void postbag__value_pause_hang_up(
-    struct value_pause *p, const struct link *l, int64_t now_us);
+    struct value_pause *p, const struct link *l, int64_t seq, int64_t now_us);
 /* Call for each new connection.  Starts the pause if one is due. */
 void postbag__value_pause_link_up(
     struct value_pause *p, const struct link *l, int64_t now_us);

@@ -10,6 +10,8 @@ enum { NOT_AUTHORIZED = 0x87, RATE_TOO_HIGH = 0x96, SHUTTING_DOWN = 0x8b };
 static struct {
     int must_hang_up;
     int reason; /* of its DISCONNECT, or 0 to send none */
+    /* For how many ticks a bad message is on its way, and how many have passed. */
+    int transfer_ticks, ticks;
 } broker;
 
 static void read_value(void *ctx, const struct postbag_frame *f)
@@ -20,7 +22,7 @@ static void read_value(void *ctx, const struct postbag_frame *f)
 
 static void start(struct engine_fixture *d, int reason)
 {
-    broker.must_hang_up = 0;
+    memset(&broker, 0, sizeof(broker));
     broker.reason = reason;
     d->out->on_value = read_value;
     d->out->auto_settle = 0;
@@ -30,7 +32,7 @@ static void start(struct engine_fixture *d, int reason)
 
 static void hang_up(struct engine_fixture *d, int reason)
 {
-    broker.must_hang_up = 0;
+    broker.must_hang_up = broker.ticks = 0;
     fake_lose(d->out, reason == 0 ? POSTBAG_ELINK : POSTBAG_EREFUSED, reason);
     step_ms(d, 1);
 }
@@ -40,14 +42,16 @@ static int tick(struct engine_fixture *d, const char *topic)
 {
     struct fake_transport *t = d->out;
     int err = publish_bytes(d, topic, 10);
+    int has_bad = 0;
 
     step_ms(d, 100);
     for (size_t i = 0; i < t->count; i++)
-        broker.must_hang_up |=
+        has_bad |=
             !t->sent[i].is_settled && strstr(t->sent[i].topic, "bad") != NULL;
-    if (broker.must_hang_up)
+    if (broker.must_hang_up ||
+        (has_bad && broker.ticks++ >= broker.transfer_ticks))
         hang_up(d, broker.reason);
-    else
+    else if (!has_bad)
         (void)fake_settle_all(t, 0);
     return err;
 }
@@ -268,6 +272,71 @@ CASE(test_poison_message_becomes_dead_although_other_messages_are_rare)
     }
     assert_int_equal(held(d, "dead"), 1);
     assert_null(strstr(logged, "pause for 20 s"));
+}
+
+/* The first pause is over long before the broker hangs up again. */
+static void check_slow_poison(struct engine_fixture *d, int crashes_broker)
+{
+    d->c.ack_timeout_ms = 300000;
+    start(d, 0);
+    broker.transfer_ticks = 200;
+    put_rows(d, "bad", 1, 0);
+    put_rows(d, "good", 20, 0);
+    for (int i = 0; i < 9000 && cursor(d) < 21; i++) {
+        unsigned aborts = d->out->aborts;
+
+        (void)tick(d, "live/good");
+        if (crashes_broker && d->out->aborts != aborts) {
+            unsigned connects = d->out->connects;
+
+            d->out->connect_err = POSTBAG_ELINK;
+            while (d->out->connects == connects)
+                step_ms(d, 100);
+            d->out->connect_err = POSTBAG_OK;
+        }
+    }
+    assert_int_equal(cursor(d), 21);
+}
+
+CASE(test_poison_message_on_a_slow_link_becomes_dead)
+{
+    check_slow_poison(d, 0);
+    run(d, "live/good", 60);
+    assert_int_equal(held(d, "dead"), 1);
+}
+
+CASE(test_slow_message_that_crashes_the_broker_is_set_aside)
+{
+    check_slow_poison(d, 1);
+}
+
+CASE(test_probes_of_a_forbidden_stored_topic_do_not_pause_values)
+{
+    start(d, NOT_AUTHORIZED);
+    put_rows(d, "bad", 5, 0);
+    run(d, "live/good", 60);
+    unsigned connects = d->out->connects;
+    logged[0] = '\0';
+    run(d, "live/good", 600);
+    assert_true(d->out->connects > connects);
+    assert_null(strstr(logged, "live value"));
+}
+
+CASE(test_no_value_goes_between_paced_messages_that_go_alone)
+{
+    d->c.bulk_rate = 1;
+    start(d, 0);
+    put_rows(d, "good", 20, 0);
+    for (int i = 0; i < 2; i++) {
+        step_ms(d, 8000);
+        hang_up(d, 0);
+    }
+    step_ms(d, 3000);
+    assert_int_equal(d->out->in_flight, 1);
+    run(d, "live/good", 2);
+    assert_int_equal(d->out->values, 0);
+    run(d, "live/good", 30);
+    assert_true(d->out->values > 0);
 }
 
 CASE(test_no_value_follows_a_message_that_goes_alone)
