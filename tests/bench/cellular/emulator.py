@@ -17,9 +17,12 @@ import subprocess
 import threading
 import time
 
+# If `burst` is not 0, the uplink itself is fast, and the kernel's shaper limits
+# it to up_kbit.  After a pause, the shaper lets `burst` bytes pass at once.
 Profile = collections.namedtuple(
-    "Profile", "up_kbit down_kbit rtt_s loss queue"
+    "Profile", "up_kbit down_kbit rtt_s loss queue burst", defaults=[0]
 )
+UNSHAPED_KBIT = 10000
 PROFILES = {
     "broadband": Profile(1000, 1000, 0.6, 0, 128000),
     "lte-m": Profile(200, 300, 0.2, 0.005, 64000),
@@ -35,7 +38,7 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def profile(name):
-    """Returns the link's Profile.  `name` is a key of PROFILES, or the five
+    """Returns the link's Profile.  `name` is a key of PROFILES, or the
     fields of a Profile, as in 9.6/9.6/3/0.01/16000."""
     return PROFILES.get(name) or Profile(*map(float, name.split("/")))
 
@@ -78,10 +81,10 @@ class Host:
             finally:
                 checked(LIBC.setns(before.fileno(), CLONE_NEWNET))
 
-    def ip(self, *commands):
+    def ip(self, *commands, program="ip"):
         with self.entered():
             subprocess.run(
-                ["ip", "-batch", "-"],
+                [program, "-batch", "-"],
                 input="\n".join(commands),
                 text=True,
                 check=True,
@@ -91,6 +94,16 @@ class Host:
         self.ip(
             f"address add {address}/32 dev wwan0",
             "route add default dev wwan0 congctl cubic",
+        )
+
+    def add_shaper(self, shape):
+        self.ip(
+            "qdisc add dev wwan0 root handle 1: htb default 1",
+            "class add dev wwan0 parent 1: classid 1:1 htb quantum 1500"
+            f" rate {shape.up_kbit}kbit"
+            f" burst {shape.burst:.0f} cburst {shape.burst:.0f}",
+            f"qdisc add dev wwan0 parent 1:1 bfifo limit {shape.queue:.0f}",
+            program="tc",
         )
 
 
@@ -112,7 +125,11 @@ class Link:
         self.shape, self.nat_s = shape, nat_s
         self.random = random.Random(seed)
         self.device, self.server = Host(), Host()
-        self.up = Direction(shape.up_kbit, self.server.tun)
+        if shape.burst:
+            self.device.add_shaper(shape)
+        self.up = Direction(
+            UNSHAPED_KBIT if shape.burst else shape.up_kbit, self.server.tun
+        )
         self.down = Direction(shape.down_kbit, self.device.tun)
         self.is_silent = False
         # The NAT's table.  It maps the device's address and port to the time

@@ -150,14 +150,18 @@ class End:
 
 
 class Server(End):
-    def __init__(self, link):
+    """The broker.  It announces `receive_max` as its Receive Maximum, or none
+    if that is 0.  mosquitto's default is 20."""
+
+    def __init__(self, link, receive_max=20):
         self.link = link
         # Maps the name in each payload to the times at which it arrived.
         self.arrivals = collections.defaultdict(list)
         self.run_mosquitto(
             link.server,
             "server",
-            """listener 8883
+            f"""max_inflight_messages {receive_max}
+listener 8883
 cafile ../root.pem
 certfile ../chain.pem
 keyfile ../server.key

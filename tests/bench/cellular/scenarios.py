@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The scenarios of the cellular benchmark.  Each one runs on an emulated link
 and returns a dict of measurements."""
+import math
 import random
 import statistics
 import time
@@ -24,6 +25,12 @@ def median(values):
     return round(statistics.median(values), 1) if values else None
 
 
+def percentile_95(values):
+    """The smallest value that 95 % of the values do not exceed."""
+    rank = math.ceil(len(values) * 95 / 100)
+    return round(sorted(values)[rank - 1], 1) if values else None
+
+
 def settle(link, quiet_s):
     """Wait until the link has been idle for quiet_s seconds."""
     before = None
@@ -40,15 +47,17 @@ def start_online(link, server, device):
     settle(link, 3 + 2 * link.shape.rtt_s)
 
 
-def drain(link, server, device, size=2000, seconds=120):
+def drain(link, server, device, size=2000, seconds=120, alarms_per_command=1):
     """Send a backlog that takes about `seconds` to drain.  Alarms and commands
-    are sent meanwhile, and use up to a tenth of the link."""
-    count = max(2, int(seconds * link.up.rate / (size + 350)))
+    are sent meanwhile.  With one alarm per command, they use up to a tenth of
+    the link."""
+    rate = link.shape.up_kbit * 125
+    count = max(2, int(seconds * rate / (size + 350)))
     # Cap the count to keep the run short. A mosquitto bridge drains slowly,
     # because it has only 20 messages in flight.
     count = min(count, 2500)
-    limit_s = 300 + 2 * count * (size + 350) / link.up.rate
-    gap_s = max(7, 10000 / link.up.rate)
+    limit_s = 300 + 2 * count * (size + 350) / rate
+    gap_s = max(7, 10000 / rate) / alarms_per_command
     begin = now()
     bulk = {f"b{i}": begin for i in range(count)}
     alarms, commands = {}, {}
@@ -64,9 +73,11 @@ def drain(link, server, device, size=2000, seconds=120):
         and now() < connected + limit_s
     ):
         name = str(len(alarms))
-        alarms["a" + name] = commands["c" + name] = now()
+        alarms["a" + name] = now()
         device.put([payload("a" + name, 65)], priority=1)
-        server.command("c" + name)
+        if len(alarms) > len(commands) * alarms_per_command:
+            commands["c" + name] = now()
+            server.command("c" + name)
     times, billed = delays(server, bulk), link.billed() - billed
     meanwhile = len(delays(server, commands))
     wait_for(lambda: all(name in server.arrivals for name in alarms), 60)
@@ -81,6 +92,7 @@ def drain(link, server, device, size=2000, seconds=120):
         ),
         "cost": round(billed / max(1, len(times)) / size, 2),
         "alarm_s": median(delays(server, alarms)),
+        "alarm_p95_s": percentile_95(delays(server, alarms)),
         "commands": len(commands),
         "answered": meanwhile,
         "reply_s": median(delays(server, commands)),

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Defines the standard cases of the cellular benchmark and the targets that
 they must meet.  Also draws the chart of the results."""
+import statistics
+
 from emulator import PROFILES
 
 SIZES = (200, 2000, 16000, 60000)
@@ -8,12 +10,67 @@ SIZES = (200, 2000, 16000, 60000)
 # readings, and the factor by which Postbag should use less data than a
 # mosquitto bridge.
 BILLS = (("cellular", 60, 3), ("production", 0, 1))
+# Links for a drain of three minutes with frequent alarms.  Each has a profile,
+# the size of a bulk message, and the broker's Receive Maximum.  A Receive
+# Maximum also limits the bulk in flight, so it can hide a limit that is too high.
+LONG_DRAINS = {
+    "10 kB/s, 1 % loss": ("80/80/0.1/0.01/128000", 1000, 0),
+    "the same, Receive Maximum 20": ("80/80/0.1/0.01/128000", 1000, 20),
+    "10 kB/s, 1 % loss, 0.6 s": ("80/80/0.6/0.01/128000", 1000, 0),
+    "10 kB/s, no loss": ("80/80/0.1/0/128000", 1000, 0),
+    "10 kB/s, shaper": ("80/80/0.1/0/128000/1600", 1000, 0),
+    "2 kB/s, shaper": ("16/16/0.1/0/128000/1600", 200, 0),
+}
 ROW = 22  # the height of a row in the chart, in pixels
 
 
 def drain(who, profile, size):
     seconds = {"broadband": 40, "edge": 400}.get(profile, 180)
     return f"drain,{who},{profile},size={size},seconds={seconds}"
+
+
+def long_drains(name, old=0):
+    profile, size, receive_max = LONG_DRAINS[name]
+    return [
+        f"drain,default,{profile},size={size},seconds=180,seed={seed},"
+        f"alarms_per_command=3,receive_max={receive_max},old={old}"
+        for seed in (1, 2, 3)
+    ]
+
+
+def long_cases(has_old):
+    """Yields the long drains, each followed by that of the old command."""
+    for name in LONG_DRAINS:
+        for case, old in zip(long_drains(name), long_drains(name, 1)):
+            yield from (case, old) if has_old else (case,)
+
+
+def long_figures(results, name, old=0):
+    """Each figure is the median of the link's runs."""
+    return {
+        key: statistics.median(
+            results[case][key] for case in long_drains(name, old)
+        )
+        for key in ("alarm_s", "alarm_p95_s", "goodput")
+    }
+
+
+def long_report(results, has_old):
+    """Yields a line for each link of the long drains, and for each target that
+    they miss beside release 0.9.1."""
+    for name, (profile, _, receive_max) in LONG_DRAINS.items():
+        new = long_figures(results, name)
+        yield f"{name}: {new}"
+        if not has_old:
+            continue
+        old = long_figures(results, name, 1)
+        yield f"{name}, old command: {old}"
+        targets = [(f"{name}: goodput", 0.95 * old["goodput"], new["goodput"])]
+        if "/0.01/" in profile and not receive_max:
+            targets.append(
+                (f"{name}: p95", new["alarm_p95_s"], 0.6 * old["alarm_p95_s"])
+            )
+        yield from misses(targets)
 
 
 def windows(who, outage):
@@ -86,10 +143,10 @@ def bounds(results):
     )
 
 
-def misses(results):
+def misses(targets):
     return [
         f"MISSED {what}: {low:g} > {high:g}"
-        for what, low, high in bounds(results)
+        for what, low, high in targets
         if low > high
     ]
 
@@ -98,8 +155,9 @@ def losses(results):
     """A line for each case in which Postbag has not delivered everything."""
     checked = [drain("default", p, size) for p in PROFILES for size in SIZES]
     checked += [bill(who, every_s) for who, every_s, _ in BILLS]
+    checked += long_cases(has_old=False)
     lines = []
-    for case in checked:
+    for case in filter(results.__contains__, checked):
         r = results[case]
         missing, dead = r["count"] - r["delivered"], r.get("dead", 0)
         if missing or dead:

@@ -82,6 +82,83 @@ PLAIN_CASE(test_bulk_limit_grows_after_a_lasting_rise_in_round_trip_time)
     assert_true(p.limit.bytes > 6 * PACKET);
 }
 
+/* ---- a link of 10 kB/s with a round trip of 100 ms ---- */
+
+enum { SMALL = 1200, TRIP_MS = 220, MS = 1000 };
+
+/* Processes a PUBACK that took delay_ms, with `flight` bytes in flight before it. */
+static void answer(struct path *p, uint32_t flight, int64_t delay_ms)
+{
+    const struct slot slot = {
+        .packet = SMALL, .sent_us = p->now_us, .flight = flight};
+
+    p->now_us += delay_ms * MS;
+    postbag__bulk_limit_update(&p->limit, &slot, p->now_us);
+}
+
+/* Keeps the link full for a number of PUBACKs.  TCP reports a round trip of tcp_ms. */
+static void keep_full(struct path *p, int pubacks, uint32_t tcp_ms)
+{
+    for (int i = 0; i < pubacks; i++) {
+        uint32_t flight = p->limit.bytes + SMALL;
+
+        bulk_limit_take(&p->limit, SMALL, tcp_ms);
+        bulk_limit_take(&p->limit, SMALL, tcp_ms);
+        answer(p, flight, flight / 10);
+        bulk_limit_release(&p->limit, SMALL);
+        bulk_limit_release(&p->limit, SMALL);
+    }
+}
+
+/* Connects, measures a round trip of trip_ms, and lets the limit settle. */
+static void settle(struct path *p, int64_t trip_ms)
+{
+    postbag__bulk_limit_restart(&p->limit, SECOND);
+    bulk_limit_take(&p->limit, SMALL, 100);
+    answer(p, SMALL, trip_ms);
+    bulk_limit_release(&p->limit, SMALL);
+    keep_full(p, 200, 100);
+    assert_in_range(p->limit.bytes, 9000, 13000);
+}
+
+PLAIN_CASE(test_bulk_limit_grows_little_when_a_packet_meets_an_empty_link)
+{
+    struct path p = {0};
+
+    /* After a lost segment, the link is empty before the PUBACKs are processed. */
+    settle(&p, TRIP_MS);
+    answer(&p, p.limit.bytes, TRIP_MS);
+    assert_in_range(p.limit.bytes, 9000, 13000 + SMALL);
+}
+
+PLAIN_CASE(test_bulk_limit_follows_a_link_that_has_become_faster)
+{
+    struct path p = {0};
+
+    settle(&p, TRIP_MS);
+    for (int trip = 0; trip < 12; trip++)
+        for (uint32_t n = p.limit.bytes / SMALL; n > 0; n--)
+            answer(&p, p.limit.bytes, TRIP_MS);
+    assert_true(p.limit.bytes > 100000);
+}
+
+PLAIN_CASE(test_bulk_limit_does_not_take_a_shaper_for_a_new_path)
+{
+    struct path p = {0};
+
+    /* The shaper lets the first packet pass at once. */
+    settle(&p, 100);
+    assert_true(p.limit.is_draining);
+    bulk_limit_take(&p.limit, SMALL, 100);
+    answer(&p, 10000, 1100);
+    /* The link is empty now, but the shaper and an alarm delay the next packet.  TCP's
+     * estimate still includes our own queue. */
+    answer(&p, SMALL, 700);
+    bulk_limit_release(&p.limit, SMALL);
+    keep_full(&p, 200, 900);
+    assert_in_range(p.limit.bytes, 9000, 18000);
+}
+
 int main(void)
 {
     return run_cases();
