@@ -686,10 +686,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_archive(struct postbag_admin *a,
 
 /**
  * Delete messages that all destinations have settled, even if keep_s or
- * keep_rows would keep them.  Each transaction deletes at most 256 rows.  Held
- * and dead messages stay.  A few of the newest rows stay too, because they mark
- * the end of the log and are needed to count its bytes.  The file does not
- * shrink; the space is reused.
+ * keep_rows would keep them.  Each transaction deletes at most 256 rows.  Held,
+ * dead and unconfirmed messages stay.  The newest row stays too, because it marks
+ * the end of the log.  The file does not shrink; the space is reused.
  * @param max_rows   0: all
  * @param count_out  optional; rows deleted; may be above 0 even after an error
  * @return POSTBAG_OK, ESTATE (read-only)

@@ -498,20 +498,17 @@ static int empty_wal(struct postbag_admin *a, struct db *second)
 
 /* Purges up to `left` settled rows, in batches.  If disk space is short:
  * - It checkpoints more often.
- * - It also deletes the newest settled rows, which a purge normally leaves (see
- *   takes_newest in purge_store.h).
  * - It truncates the WAL at the end. */
 static int purge_all(
     struct postbag_admin *a, struct db *second, int64_t left, int64_t *count)
 {
     struct postbag_database d = {0};
-    struct purge p = {.more = 1};
+    struct purge p = {.takes_newest = 1, .more = 1};
     int err = postbag__disk_read(&a->db, a->port, &d);
     int is_short = d.disk_free_bytes >= 0 &&
                    d.disk_free_bytes < d.min_free_bytes + ROOM_AMPLE_BYTES;
     int64_t rows = is_short ? SHORT_PURGE_ROWS : PURGE_ROWS;
 
-    p.takes_newest = is_short;
     if (err == POSTBAG_OK && is_short)
         err = postbag__spare_adjust(&a->db, a->port, 1);
     if (err == POSTBAG_OK && is_short)

@@ -216,7 +216,7 @@ const struct command command_table[] = {
     {"purge", "DB", 1, 1, " yes" OPEN, "347", "postbag purge gw.db --yes",
         "Delete delivered messages.\n"
         "This ignores the relay's options keep_s and keep_rows.\n"
-        "Up to 256 of the newest stay.",
+        "The log's last row stays, and so do messages that await a receipt.",
         cli_purge},
     {"archive", "DB --to FILE", 1, 1, " dest to" OPEN, "347",
         "postbag archive gw.db --to sent.jsonl",

@@ -4,6 +4,7 @@ import base64
 import json
 import contextlib
 import os
+import pathlib
 import pty
 import re
 import shutil
@@ -630,6 +631,29 @@ class Archive(CliTest):
                      self.path("log"), "--dest", "moon")
         self.assertIn('"seq":1', self.ok("archive", self.db, "--to", "-"))
 
+    def put_sales(self, count):
+        self.init()
+        self.sql("INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
+                 f" (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < {count})"
+                 " SELECT 't', printf('sale %d.%.*c', i, i * 99, 'x') FROM n")
+
+    def test_purge_and_vacuum_leave_only_the_last_row_in_the_files(self):
+        self.put_sales(20)
+        self.settle(20)
+        self.assertEqual(self.ok("purge", self.db, "--yes"), "19 deleted\n")
+        self.ok("vacuum", self.db)
+        folder, name = os.path.split(self.db)
+        data = b"".join(path.read_bytes()
+                        for path in pathlib.Path(folder).glob(name + "*"))
+        self.assertEqual(set(re.findall(rb"sale \d+", data)), {b"sale 20"})
+
+    def test_purge_takes_the_newest_delivered_but_no_waiting_message(self):
+        self.put_sales(10)
+        self.settle(7)
+        self.assertEqual(self.ok("purge", self.db, "--yes"), "7 deleted\n")
+        self.assertEqual(self.sql("SELECT seq FROM outbox"),
+                         [(8,), (9,), (10,)])
+
     def test_archive_tells_what_was_deleted_before(self):
         self.init()
         self.sql("INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
@@ -639,8 +663,8 @@ class Archive(CliTest):
         self.ok("purge", self.db, "--yes")
         result = self.run_cli("archive", self.db, "--to", self.path("log"))
         self.assertEqual((result.returncode, result.out),
-                         (OK, "44 archived\n"))
-        self.assertIn("256 rows were deleted before", result.err)
+                         (OK, "1 archived\n"))
+        self.assertIn("299 rows were deleted before", result.err)
         self.ok("archive", self.db, "--to", self.path("log"))
 
     def test_archive_names_coalescing_as_a_cause_of_missing_rows(self):

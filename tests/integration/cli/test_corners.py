@@ -49,7 +49,7 @@ class Files(RelayCase):
         self.put_many(300)
         self.ok("dest", "add", self.db, "cloud")
         self.ok("dest", "remove", self.db, "main", "--yes")
-        self.assertEqual(self.ok("purge", self.db, "--yes"), "256 deleted\n")
+        self.assertEqual(self.ok("purge", self.db, "--yes"), "299 deleted\n")
 
 
 class Relays(RelayCase):

@@ -118,7 +118,7 @@ class Progress(RelayCase):
                     "--to", self.path("a.jsonl"))
         self.put_many(8997)
         self.sql(SETTLE.format(9000))
-        self.slowed(r"purge \[\.+\] 0 %", "8960 deleted", "purge", "--yes")
+        self.slowed(r"purge \[\.+\] 0 %", "8999 deleted", "purge", "--yes")
         self.slowed(r"vacuum \[", r"\d+ bytes", "vacuum")
 
 

@@ -418,8 +418,8 @@ PLAIN_CASE(test_purge_deletes_no_more_rows_than_requested)
     assert_int_equal(postbag_admin_purge(w.a, 300, &n), POSTBAG_OK);
     assert_int_equal(n, 300);
     assert_int_equal(postbag_admin_purge(w.a, 0, &n), POSTBAG_OK);
-    assert_int_equal(n, 1792 - 300);
-    assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 1793);
+    assert_int_equal(n, 1999 - 300);
+    assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 2000);
     tear_down(&w);
 }
 
@@ -443,10 +443,8 @@ PLAIN_CASE(test_purge_of_many_rows_keeps_the_wal_small)
     w.a = open_admin(w.t.path, 1);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &before), POSTBAG_OK);
     assert_int_equal(postbag_admin_purge(w.a, 0, &n), POSTBAG_OK);
-    /* Only every 256th row has a running total of bytes, and a purge can end
-     * only at such a row.  Of the 60000 rows, the last such row is 59904. */
-    assert_int_equal(n, 59904);
-    assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 59905);
+    assert_int_equal(n, 59999);
+    assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 60000);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &after), POSTBAG_OK);
     assert_int_equal(before, 0);
     assert_in_range(after, 1, 2 * 1024 * 1024);
