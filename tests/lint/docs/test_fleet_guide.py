@@ -468,7 +468,7 @@ class Upgrade(Case):
         shell.run("postbag-restore .")
 
     def test_server_and_backup_of_release_0_9(self):
-        git_history.extract("0.9.0", self.server.root / "root/old", "port")
+        git_history.extract("0.9.1", self.server.root / "root/old", "port")
         install_old = INSTALL.replace(f"{machines.SOURCE}/port", "/root/old")
         recover = RECOVER.replace("2 done", "1 done")
         shell = self.server.shell
@@ -525,7 +525,7 @@ class Upgrade(Case):
         self.python.shell.run(put)
         shell.run(f"systemctl kill -s KILL {worker}; systemctl stop {worker}")
         shell.run(f"{install_old} && systemctl start {worker}")
-        self.assertIn("0.9.0", shell.output("postbag-backend --version"))
+        self.assertIn("0.9.1", shell.output("postbag-backend --version"))
         self.wait_for_receipts(self.python)
         self.assertEqual(self.sql(
             "SELECT count(*), count(DISTINCT id) FROM postbag_message"
