@@ -44,7 +44,7 @@ static inline void released_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
             LIMIT_VALUES(l->max_rows));
     if (which == LIMIT_BYTES && l->max_bytes != 0)
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
-            DROP_BY_BYTES("", RELEASED_MAY_DROP, RELEASED_CUT_BY_BYTES),
+            DROP_BY_BYTES("", RELEASED_MAY_DROP, RELEASED_CUT_BY_BYTES), "",
             LIMIT_VALUES(l->max_bytes));
 }
 

@@ -27,23 +27,27 @@ static int set_options(struct db *model, struct db *db)
 {
     struct limits limits;
     int64_t max_payload = 0;
-    int64_t is_released = 0;
+    int64_t is_oldest = 0;
+    int64_t has_shortcut = 0;
     int err = postbag__db_meta(db, META_MAX_PAYLOAD, &max_payload);
 
     if (err == POSTBAG_OK)
         err = postbag__limits_read(db, &limits);
+    /* The database keeps a release's limit triggers until a newer relay starts. */
     if (err == POSTBAG_OK)
         err = SQL_GET(db,
-            "SELECT count(*) FROM main.sqlite_schema"
-            " WHERE name GLOB 'outbox_limit_*' AND instr(sql, 'LIMIT 10000')",
-            SQL_TO(&is_released));
+            "SELECT max(instr(sql, 'LIMIT 10000')),"
+            " max(instr(sql, '" TIMES_LARGEST_ROW "'))"
+            " FROM main.sqlite_schema WHERE name GLOB 'outbox_limit_*'",
+            SQL_TO(&is_oldest), SQL_TO(&has_shortcut));
     if (err != POSTBAG_OK)
         return err;
     err = postbag__schema_ensure(model, (uint32_t)max_payload);
-    if (err == POSTBAG_OK)
-        err = is_released
-                  ? postbag__limits_write(model, &limits, released_drop_trigger)
-                  : postbag__limits_set(model, &limits);
+    if (err == POSTBAG_OK && has_shortcut)
+        err = postbag__limits_set(model, &limits);
+    else if (err == POSTBAG_OK)
+        err = postbag__limits_write(model, &limits,
+            is_oldest ? released_drop_trigger : postbag__summing_trigger);
     return postbag__db_pass(db, model, err);
 }
 

@@ -144,7 +144,8 @@ def hot_paths(lab):
                                **recommended.storage_words())["postbag_put"]
     yield Row("instructions of postbag_put, with setup's limits and pages",
               limited / 512,
-              f"{limited / put['postbag_put']:.1f} times those without")
+              f"{limited / put['postbag_put']:.2f} times those without",
+              most=1.25 * put["postbag_put"] / 512)
     with lab.backlog(4000) as folder:
         drain = instructions(lab, folder, system="stepped", acks=4000)
     for name, parts in (("fetch and send", ("dispatch_step",)),

@@ -344,6 +344,89 @@ class SmallDisk020(SmallDisk030):
         self.put_some()
 
 
+class FullOutbox(Case):
+    """Each version's relay rewrites the trigger for max_bytes when it starts.
+    Here both the outbox and the disk are full at that moment."""
+    overflow = "reject"
+
+    def setUp(self):
+        if not CAN_MOUNT:
+            self.skipTest("not permitted: mount")
+        self.disk = Path(self.folder, "disk")
+        self.disk.mkdir()
+        mounts.small_disk(str(self.disk), 8 * DISK_BYTES)
+        self.addCleanup(mounts.unmount, str(self.disk))
+        super().setUp()
+        self.db_path = str(self.disk / "gw.db")
+        self.options = {"max_bytes": 80000, "overflow": self.overflow}
+        self.begin()
+
+    def fill_outbox(self):
+        """Puts more than max_bytes allows. Expects the messages that stay."""
+        earlier = set(self.expected)
+        puts = [self.put(996) for _ in range(80)]
+        kept = puts[:70] if self.overflow == "reject" else puts[-70:]
+        self.expected = earlier | set(kept)
+        self.assertEqual([payload for payload, in self.db.rows(
+            "SELECT payload FROM outbox ORDER BY seq")][-70:], kept)
+        self.assertEqual(self.status()["pending"], 70)
+
+    def fill_disk(self):
+        self.db.rows("PRAGMA wal_checkpoint(TRUNCATE)")
+        with open(self.disk / "other", "ab", buffering=0) as other:
+            with self.assertRaisesRegex(OSError, "No space left"):
+                while True:
+                    other.write(bytes(4096))
+
+    def run_with_room(self, build):
+        """Runs a relay until it has created its spare file."""
+        spare = Path(self.db_path + "-reserved-space")
+        spare.unlink(missing_ok=True)
+        relay = self.start(build)
+        rig.wait_for(lambda: spare.exists() and spare.stat().st_size,
+                     "the spare file")
+        self.assertEqual(relay.end(), 0, relay.err())
+
+    def test_full_outbox_is_delivered_after_each_change_of_version(self):
+        self.start_consumer(self.mosquitto)
+        self.run_with_room(self.old)
+        for build in (rig.COMMAND, self.old, rig.COMMAND):
+            self.fill_outbox()
+            self.fill_disk()
+            relay = self.start(build)
+            self.wait_complete()
+            self.assertEqual(relay.end(), 0, relay.err())
+            (self.disk / "other").unlink()
+            self.verify_with(build, rig.COMMAND)
+            self.run_with_room(build)
+        self.assertEqual(set(self.received()), self.expected)
+
+    def test_newer_backup_is_restored_although_old_verify_objects(self):
+        self.start_consumer(self.mosquitto)
+        self.run_with_room(rig.COMMAND)
+        self.fill_outbox()
+        backup = os.path.join(self.folder, "backup.db")
+        self.db.run("VACUUM INTO ?", backup)
+        self.run_with_room(self.old)
+        done = subprocess.run([self.old, "verify", backup], text=True,
+                              capture_output=True, check=False)
+        self.assertEqual(done.returncode, 6)
+        self.assertEqual(
+            [line for line in done.stdout.splitlines() if "schema" in line],
+            ["schema: trigger outbox_limit_bytes is not as this library"
+             " writes it"])
+        subprocess.run(["sqlite3", self.db_path, f".restore {backup}"],
+                       check=True)
+        relay = self.start(self.old)
+        self.wait_complete()
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.verify_with_both()
+
+
+class FullOutboxThatDrops(FullOutbox):
+    overflow = "drop_oldest"
+
+
 class DropOldest(Case):
     options = {"max_rows": 80, "max_bytes": 100000, "overflow": "drop_oldest"}
 
