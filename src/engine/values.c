@@ -224,14 +224,14 @@ int postbag__values_link_down(
     struct values *v, int64_t now_us, enum suspicion_end end)
 {
     struct link *l = v->sender->ctx.link;
-    const struct retry *r = &v->sender->retry;
+    struct retry *r = &v->sender->retry;
     /* If the transport has reported no loss, we ended the connection ourselves. */
     int is_hang_up = end != SUSPICION_NO_ROWS && end != SUSPICION_SILENCE &&
                      l->lost_generation == l->generation && !l->is_outage;
 
     postbag__values_refuse(v, POSTBAG_ELINK);
     if (!is_hang_up || now_us >= v->sender->flow.values_doubt_us ||
-        postbag__retry_expects_hang_up(r))
+        postbag__retry_expects_hang_up(r, end))
         return 0;
     postbag__value_pause_hang_up(
         &v->pause, l, postbag__retry_oldest_lost(r), now_us);

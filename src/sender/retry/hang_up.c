@@ -185,21 +185,36 @@ int postbag__hang_up_follows_denial(const struct retry *r)
            sender_now_us(r->ctx) < r->poison.denied_us + HANG_UP_US;
 }
 
+/* Returns the reason of the broker's DISCONNECT if it forbids a topic, or 0. */
+static int denial_of(const struct link *l, enum suspicion_end end)
+{
+    return end == SUSPICION_BLAME && postbag__is_denial(l->lost.reason)
+               ? l->lost.reason
+               : 0;
+}
+
+static int denied_topic_waits(struct retry *r)
+{
+    return postbag__hang_up_follows_denial(r) && r->poison.denied.more == 0 &&
+           postbag__probe_is_waiting(r, &r->poison.denied);
+}
+
+int postbag__retry_expects_hang_up(struct retry *r, enum suspicion_end end)
+{
+    return (end == SUSPICION_HANG_UP || denial_of(r->ctx->link, end) != 0) &&
+           (r->poison.lost_probe.seq != 0 || denied_topic_waits(r));
+}
+
 int postbag__hang_up_is_refusal(struct retry *r, enum suspicion_end end)
 {
     const struct link *l = r->ctx->link;
     const struct poison *p = &r->poison;
-    int reason = end == SUSPICION_BLAME && postbag__is_denial(l->lost.reason)
-                     ? l->lost.reason
-                     : 0;
-    int follows_denial = postbag__hang_up_follows_denial(r) &&
-                         p->denied.more == 0 &&
-                         postbag__probe_is_waiting(r, &p->denied);
+    int reason = denial_of(l, end);
 
     if ((end != SUSPICION_HANG_UP && reason == 0) || l->is_outage ||
         !p->suspicion.is_up)
         return 0;
-    if (follows_denial)
+    if (denied_topic_waits(r))
         postbag__probe_note_hang_up(r, &p->denied, r->probe.reason, 1);
     else if (p->lost_probe.seq != 0)
         postbag__probe_note_hang_up(r, &p->lost_probe, reason, 1);

@@ -115,11 +115,6 @@ int64_t postbag__retry_oldest_lost(const struct retry *r)
     return r->poison.suspicion.lost > 0 ? r->poison.suspicion.oldest : 0;
 }
 
-int postbag__retry_expects_hang_up(const struct retry *r)
-{
-    return r->poison.lost_probe.seq != 0 || postbag__hang_up_follows_denial(r);
-}
-
 /* If err is OK, shortens the reconnect backoff.  A quick reconnect should work
  * now, because the message suspected of the disconnects is set aside.  But many
  * suspects suggest that the link itself is at fault, so each further suspect

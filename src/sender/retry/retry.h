@@ -79,10 +79,10 @@ POSTBAG_CHECK int postbag__retry_load(struct retry *r);
 void postbag__retry_close(struct retry *r);
 void postbag__retry_link_up(struct retry *r);
 /* Call these two before postbag__retry_link_ended.  The first returns the seq of the
- * oldest message that was in flight, or 0.  The second returns 1 if a hang-up was to
- * be expected, because the broker refuses a topic that was just tried. */
+ * oldest message that was in flight, or 0.  The second returns 1 if the hang-up will
+ * be blamed on a refused topic that was just tried, and so on no message. */
 int64_t postbag__retry_oldest_lost(const struct retry *r);
-int postbag__retry_expects_hang_up(const struct retry *r);
+int postbag__retry_expects_hang_up(struct retry *r, enum suspicion_end end);
 /* Call this when the connection has ended, after the results of all its sends have
  * been reported. */
 POSTBAG_CHECK int postbag__retry_link_ended(

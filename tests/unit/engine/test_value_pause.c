@@ -322,6 +322,29 @@ CASE(test_probes_of_a_forbidden_stored_topic_do_not_pause_values)
     assert_null(strstr(logged, "live value"));
 }
 
+/* This broker refuses a stored message in its PUBACK, and stays connected. */
+static void check_pause_after_a_refusal(struct engine_fixture *d, int reason)
+{
+    start(d, 0);
+    put_rows(d, "forbidden", 1, 0);
+    step_ms(d, 1000);
+    assert_int_equal(fake_settle_all(d->out, NOT_AUTHORIZED), 1);
+    assert_ok(tick(d, "live/good"));
+    hang_up(d, reason);
+    assert_int_equal(next_pause_s(d), 10);
+}
+
+CASE(test_refused_message_does_not_excuse_the_rate_of_values)
+{
+    check_pause_after_a_refusal(d, RATE_TOO_HIGH);
+}
+
+CASE(test_refused_message_whose_topic_does_not_wait_excuses_no_value)
+{
+    d->c.max_attempts = 3;
+    check_pause_after_a_refusal(d, 0);
+}
+
 CASE(test_no_value_goes_between_paced_messages_that_go_alone)
 {
     d->c.bulk_rate = 1;
