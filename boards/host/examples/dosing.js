@@ -15,7 +15,8 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const postbag = require("postbag");
 
 const { name, db: path } = postbag.readConfig(process.argv[2]);
-const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8")
+  .replace(/[-\n]/g, "").toUpperCase();
 const nowMs = () => Math.round(uptime() * 1000);
 
 const db = postbag.connect(path);
@@ -23,8 +24,10 @@ db.exec(`CREATE TABLE IF NOT EXISTS dose(
   number INTEGER PRIMARY KEY, command TEXT NOT NULL, litres INTEGER NOT NULL,
   boot TEXT NOT NULL, deadline_ms INTEGER, state TEXT NOT NULL)`);
 const MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 1))";
+// The inbox has the boot in which the command arrived.
 const store = db.prepare(`INSERT INTO dose(command, litres, boot, deadline_ms,
-  state) VALUES (?, ?, ?, ?, 'waiting')`);
+  state) VALUES (?, ?, (SELECT hex(boot) FROM inbox
+  WHERE consumer = 'commands' AND source = ? AND id = ?), ?, 'waiting')`);
 const anyOrder = db.prepare("SELECT 1 FROM dose LIMIT 1");
 // :result is NULL after a restart, when nobody knows how far the order got.
 const finish = db.prepare(`UPDATE dose SET state =
@@ -55,9 +58,9 @@ function handle(command) {
   const { litres } = command.arguments() ?? {};
   if (!Number.isInteger(litres) || litres < 1 || litres > 100)
     throw new postbag.Reject("litres must be an integer from 1 to 100");
-  const { id, expiresInMs } = command;
-  store.run(typeof id === "string" ? id : id.toString("hex"), litres, boot,
-    expiresInMs ? nowMs() + expiresInMs : null);
+  const { id, source, expiresInMs } = command;
+  store.run(typeof id === "string" ? id : id.toString("hex"), litres, source,
+    id, expiresInMs ? nowMs() + expiresInMs : null);
   return "accepted";
 }
 

@@ -14,12 +14,18 @@ import sqlite3
 import sys
 import threading
 import time
+import uuid
 from pathlib import Path
 
 import postbag
 
 NAME, PATH = postbag.read_config(sys.argv[1])
-BOOT = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+BOOT = uuid.UUID(
+    Path("/proc/sys/kernel/random/boot_id").read_text().strip()).hex.upper()
+# The inbox has the boot in which the command arrived.
+STORE = """INSERT INTO dose(command, litres, boot, deadline_ms, state)
+    VALUES (?, ?, (SELECT hex(boot) FROM inbox
+    WHERE consumer = 'commands' AND source = ? AND id = ?), ?, 'waiting')"""
 MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 1))"
 # :result is NULL after a restart, when nobody knows how far the order got.
 FINISH = f"""UPDATE dose SET state =
@@ -53,10 +59,10 @@ def handle(command: postbag.Command) -> object:
             raise postbag.Reject("litres must be an integer from 1 to 100")
     left_ms = command.expires_in_ms
     handler_db.execute(
-        "INSERT INTO dose(command, litres, boot, deadline_ms, state)"
-        " VALUES (?, ?, ?, ?, 'waiting')",
+        STORE,
         (command.id if isinstance(command.id, str) else command.id.hex(),
-         litres, BOOT, now_ms() + left_ms if left_ms else None))
+         litres, command.source, command.id,
+         now_ms() + left_ms if left_ms else None))
     return "accepted"
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import languages
 import rig
 from node_tools import ROOT
-from test_handlers import BOOT, mono_ms
+from test_handlers import BOOT, OTHER_BOOT, mono_ms
 
 FULL = ("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
         " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
@@ -35,13 +35,13 @@ class Dosing:
         self.apps[-1].signal(signal.SIGKILL)
         self.apps[-1].popen.wait(rig.WAIT_S)
 
-    def order(self, litres, expires_ms=None):
+    def order(self, litres, expires_ms=None, boot=BOOT):
         """The amount is also the command's id."""
         self.db.run(
             "INSERT INTO inbox(consumer, id, topic, payload, content_hash,"
             " received_ms, boot, mono_ms, expires_ms) VALUES ('commands', ?,"
             " 'gw/gw1/cmd/dose', ?, zeroblob(32), 1, ?, ?, ?)", str(litres),
-            json.dumps({"litres": litres}), BOOT, mono_ms(), expires_ms)
+            json.dumps({"litres": litres}), boot, mono_ms(), expires_ms)
 
     def pumped(self):
         return [int(word) for app in self.apps
@@ -73,6 +73,14 @@ class Dosing:
         for litres, result in results.items():
             self.assertIn(result, ("done", "interrupted") if litres in pumped
                           else ("interrupted",))
+
+    def test_command_from_before_a_reboot_does_not_start(self):
+        # Its time of arrival is unset, so only the uptime counts as its age.
+        self.order(1, expires_ms=mono_ms() + 3600000, boot=OTHER_BOOT)
+        self.order(2)
+        self.app()
+        self.assertEqual(self.results(2), {1: "not started", 2: "done"})
+        self.assertEqual(self.pumped(), [2])
 
     def test_each_stored_state_gets_its_result_despite_a_full_outbox(self):
         self.db.run(FULL)
