@@ -232,6 +232,14 @@ class Corners(Case):
         self.assertEqual(first, odd)
         self.assertRegex(second, "^[0-9A-F]{64}$")
 
+    def test_idle_copy_does_not_deny_the_dose_of_another(self):
+        self.connect()
+        self.check(self.order(), "done", WHOLE)
+        self.sent += 1
+        self.db.run("INSERT INTO dose(command, litres, state)"
+                    " VALUES ('order 2', 2, 'begun')")
+        self.check(2, "interrupted", [])
+
     def test_commit_that_is_stored_but_reports_a_failure(self):
         self.connect()
         for name, *outcome in (("begin", "not started", []),

@@ -102,11 +102,14 @@ async function work() {
       if (anyOrder.get()) {
         postbag.transaction(db,
           () => finish.run({ boot, now_ms: nowMs(), result }));
-        // A commit that fails may have stored "begun" nevertheless.
-        result = "not started";
+        result = null;
         report();
-        [order] = postbag.transaction(db,
-          () => begin.all({ boot, now_ms: nowMs() }));
+        [order] = postbag.transaction(db, () => {
+          const begun = begin.all({ boot, now_ms: nowMs() });
+          // A commit that fails may have stored "begun" nevertheless.
+          result = begun.length > 0 ? "not started" : null;
+          return begun;
+        });
       }
     } catch (error) {
       console.warn(`orders wait: ${error}`);

@@ -102,12 +102,13 @@ def work(db: sqlite3.Connection) -> None:
                 with postbag.transaction(db):
                     db.execute(FINISH, {"boot": BOOT, "now_ms": now_ms(),
                                         "result": result})
-                # A commit that fails may have stored "begun" nevertheless.
-                result = "not started"
+                result = None
                 report(db)
                 with postbag.transaction(db):
                     begun = db.execute(
                         BEGIN, {"boot": BOOT, "now_ms": now_ms()}).fetchall()
+                    # A commit that fails may have stored "begun" nevertheless.
+                    result = "not started" if begun else None
                 orders = begun
         except sqlite3.Error as error:
             logging.warning("orders wait: %s", error)

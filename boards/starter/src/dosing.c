@@ -73,7 +73,7 @@ static int run_order(struct dosing *d, const char *boot)
     int has_begun = db_end(w, failed) == 0 && order;
 
     /* A commit that reports a failure may have stored "begun" nevertheless. */
-    d->result = "not started";
+    d->result = order ? "not started" : NULL;
     if (has_begun) {
         char *rest;
         int litres = (int)strtol(order, &rest, 10);

@@ -11,7 +11,7 @@ struct dosing {
     struct postbag_app *app;
     int (*drive)(int litres, const atomic_int *must_stop); /* see hardware.h */
     /* Leave the other fields zero. */
-    const char *result; /* of the order that this process has begun last */
+    const char *result; /* of the order that this process has begun, or NULL */
     atomic_int must_stop;
     pthread_t thread;
     int has_thread;

@@ -82,6 +82,13 @@ class Dosing:
         self.assertEqual(self.results(2), {1: "not started", 2: "done"})
         self.assertEqual(self.pumped(), [2])
 
+    def test_idle_copy_does_not_deny_the_dose_of_another(self):
+        self.order(1)
+        self.app()
+        self.results(1)
+        self.db.run("INSERT INTO dose VALUES (NULL, '2', 2, '', 0, 'begun')")
+        self.assertEqual(self.results(2)[2], "interrupted")
+
     def test_each_stored_state_gets_its_result_despite_a_full_outbox(self):
         self.db.run(FULL)
         self.order(1, expires_ms=3600000)
