@@ -164,6 +164,23 @@ class Refusals(Case):
         self.assert_refuses_tls(f"Paho {SUPPORTED}.* without our TLS settings")
 
 
+class InstalledPaho(Case):
+    def test_long_client_id_is_not_taken_for_a_reworded_trace(self):
+        """Paho cuts the line that shows the CONNACK."""
+        uri = self.broker().uri()
+        for length in (228, 229, 243, 255):
+            self.put("t", "x")
+            config = self.write("gw.ini", (
+                f"[postbag]\ndb = {self.db}\nrun_dir = {self.run_dir}\n"
+                f"[mqtt]\nuri = {uri}\nclient_id = {'a' * length}\n"), 0o600)
+            relay = Relay(config, self.path(f"{length}.log"))
+            self.addCleanup(relay.close)
+            wait_for(lambda log=relay.log_text: "Paho" in log()
+                     or self.status()["pending"] == 0, "the first attempt")
+            self.assertNotIn("Paho", relay.log_text())
+            relay.close()
+
+
 class Doctor(Case):
     def line_on(self, version):
         self.alter(version=version)
