@@ -103,6 +103,7 @@ foreach(condition Fast Busy Stranger)
   postbag_add_job(${name} prove debug
     ${Python3_EXECUTABLE} -B ${here}/test_machines.py ${condition})
 endforeach()
+postbag_add_job(machines_debian13 prove debug ${here}/debian13)
 
 postbag_add_job(package_debian prove packages ${here}/debian)
 postbag_add_job(gateway_demo prove armhf boards/qemu/demo --no-install)

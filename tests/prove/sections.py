@@ -87,7 +87,8 @@ ROUNDS = (
     # BUILDS_AHEAD.
     (Section("machines", "machines_",
              "the quick tests on a fast and on a busy machine; the README's"
-             " commands as an ordinary user", is_searched=False),),
+             " commands as an ordinary user, and on Debian 13",
+             is_searched=False),),
     (Section("kernel", "kernel_",
              "power cuts and full disks on real file systems, in qemu"),
      Section("gateway", "gateway_",
