@@ -17,8 +17,8 @@ import subprocess
 import threading
 import time
 
-# If `burst` is not 0, the uplink itself is fast, and the kernel's shaper limits
-# it to up_kbit.  After a pause, the shaper lets `burst` bytes pass at once.
+# If `burst` is not 0, the uplink itself is fast, and the kernel's shaper
+# limits it to up_kbit.  After a pause, it lets `burst` bytes pass at once.
 Profile = collections.namedtuple(
     "Profile", "up_kbit down_kbit rtt_s loss queue burst", defaults=[0]
 )

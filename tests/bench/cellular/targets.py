@@ -12,7 +12,7 @@ SIZES = (200, 2000, 16000, 60000)
 BILLS = (("cellular", 60, 3), ("production", 0, 1))
 # Links for a drain of three minutes with frequent alarms.  Each has a profile,
 # the size of a bulk message, and the broker's Receive Maximum.  A Receive
-# Maximum also limits the bulk in flight, so it can hide a limit that is too high.
+# Maximum also limits the bulk in flight, so it can hide too high a limit.
 LONG_DRAINS = {
     "10 kB/s, 1 % loss": ("80/80/0.1/0.01/128000", 1000, 0),
     "the same, Receive Maximum 20": ("80/80/0.1/0.01/128000", 1000, 20),
