@@ -671,14 +671,14 @@ CREATE TRIGGER outbox_receipt_gone AFTER DELETE ON outbox_dest
 -- max_rows = 800, max_bytes = 80000, overflow = reject
 
 CREATE TRIGGER outbox_limit_bytes BEFORE INSERT ON outbox
-   WHEN (SELECT bytes + ((SELECT max(seq) FROM outbox) - seq) * 81919 FROM
-   outbox_sum ORDER BY seq DESC LIMIT 1) - (SELECT min(n) FROM (SELECT
-   sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) >= 70000 AND
-   ((SELECT bytes FROM outbox_sum ORDER BY seq DESC LIMIT 1) + (SELECT
-   ifnull(sum(length(CAST(topic AS BLOB))  + iif(typeof(payload) = 'blob',
-   length(payload),        length(CAST(payload AS BLOB)))), 0) FROM outbox
-    WHERE seq > (SELECT max(seq) FROM outbox_sum))) - (SELECT min(n) FROM
-   (SELECT sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) -
+   WHEN (SELECT bytes + ((SELECT seq FROM outbox ORDER BY seq DESC LIMIT 1) -
+   seq) * 81919 FROM outbox_sum ORDER BY seq DESC LIMIT 1) - (SELECT min(n)
+   FROM (SELECT sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) >=
+   70000 AND ((SELECT bytes FROM outbox_sum ORDER BY seq DESC LIMIT 1) +
+   (SELECT ifnull(sum(length(CAST(topic AS BLOB))  + iif(typeof(payload) =
+   'blob', length(payload),        length(CAST(payload AS BLOB)))), 0) FROM
+   outbox  WHERE seq > (SELECT max(seq) FROM outbox_sum))) - (SELECT min(n)
+   FROM (SELECT sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) -
    iif(NEW.coalesce IS NULL, 0, (SELECT ifnull(sum(length(CAST(o.topic AS
    BLOB)) + iif(typeof(o.payload) = 'blob', length(o.payload),
    length(CAST(o.payload AS BLOB)))), 0) FROM outbox o WHERE o.coalesce =
@@ -707,14 +707,14 @@ CREATE TRIGGER outbox_limit_rows BEFORE INSERT ON outbox
 -- max_rows = 800, max_bytes = 80000, overflow = drop_oldest
 
 CREATE TRIGGER outbox_limit_bytes AFTER INSERT ON outbox
-   WHEN (SELECT bytes + ((SELECT max(seq) FROM outbox) - seq) * 81919 FROM
-   outbox_sum ORDER BY seq DESC LIMIT 1) - (SELECT min(n) FROM (SELECT
-   sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) >= 70000 AND
-   ((SELECT bytes FROM outbox_sum ORDER BY seq DESC LIMIT 1) + (SELECT
-   ifnull(sum(length(CAST(topic AS BLOB))  + iif(typeof(payload) = 'blob',
-   length(payload),        length(CAST(payload AS BLOB)))), 0) FROM outbox
-    WHERE seq > (SELECT max(seq) FROM outbox_sum))) - (SELECT min(n) FROM
-   (SELECT sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) -
+   WHEN (SELECT bytes + ((SELECT seq FROM outbox ORDER BY seq DESC LIMIT 1) -
+   seq) * 81919 FROM outbox_sum ORDER BY seq DESC LIMIT 1) - (SELECT min(n)
+   FROM (SELECT sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) >=
+   70000 AND ((SELECT bytes FROM outbox_sum ORDER BY seq DESC LIMIT 1) +
+   (SELECT ifnull(sum(length(CAST(topic AS BLOB))  + iif(typeof(payload) =
+   'blob', length(payload),        length(CAST(payload AS BLOB)))), 0) FROM
+   outbox  WHERE seq > (SELECT max(seq) FROM outbox_sum))) - (SELECT min(n)
+   FROM (SELECT sum(settled_bytes) AS n FROM outbox_cursor GROUP BY dest)) -
    iif(NEW.coalesce IS NULL, 0, (SELECT ifnull(sum(length(CAST(o.topic AS
    BLOB)) + iif(typeof(o.payload) = 'blob', length(o.payload),
    length(CAST(o.payload AS BLOB)))), 0) FROM outbox o WHERE o.coalesce =

@@ -139,13 +139,16 @@ def hot_paths(lab):
     for name in ("put", "commit", "step"):
         yield Row(f"instructions of postbag_{name}, one put each",
                   put[f"postbag_{name}"] / 512)
-    with lab.empty() as folder:
-        limited = instructions(lab, folder, commits=512, **OFFLINE,
-                               **recommended.storage_words())["postbag_put"]
+
+    def per_put(**words):
+        with lab.empty() as folder:
+            return instructions(lab, folder, commits=512, **OFFLINE,
+                                **words)["postbag_put"] / 512
+    words = recommended.storage_words()
+    limited, unlimited = per_put(**words), per_put(page=words["page"])
     yield Row("instructions of postbag_put, with setup's limits and pages",
-              limited / 512,
-              f"{limited / put['postbag_put']:.2f} times those without",
-              most=1.25 * put["postbag_put"] / 512)
+              limited, f"{limited / unlimited:.3f} times those without limits",
+              most=1.25 * unlimited)
     with lab.backlog(4000) as folder:
         drain = instructions(lab, folder, system="stepped", acks=4000)
     for name, parts in (("fetch and send", ("dispatch_step",)),
