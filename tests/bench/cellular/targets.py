@@ -14,11 +14,11 @@ BILLS = (("cellular", 60, 3), ("production", 0, 1))
 # the size of a bulk message, and the broker's Receive Maximum.  A Receive
 # Maximum also limits the bulk in flight, so it can hide too high a limit.
 LONG_DRAINS = {
-    "10 kB/s, 1 % loss": ("80/80/0.1/0.01/128000", 1000, 0),
-    "the same, Receive Maximum 20": ("80/80/0.1/0.01/128000", 1000, 20),
-    "10 kB/s, 1 % loss, 0.6 s": ("80/80/0.6/0.01/128000", 1000, 0),
-    "10 kB/s, no loss": ("80/80/0.1/0/128000", 1000, 0),
-    "10 kB/s, shaper": ("80/80/0.1/0/128000/1600", 1000, 0),
+    "10 kB/s, 1 % loss": ("80/80/0.1/0.01/128000", 2000, 0),
+    "the same, Receive Maximum 20": ("80/80/0.1/0.01/128000", 2000, 20),
+    "10 kB/s, 1 % loss, 0.6 s": ("80/80/0.6/0.01/128000", 2000, 0),
+    "10 kB/s, no loss": ("80/80/0.1/0/128000", 2000, 0),
+    "10 kB/s, shaper": ("80/80/0.1/0/128000/1600", 2000, 0),
     "2 kB/s, shaper": ("16/16/0.1/0/128000/1600", 200, 0),
 }
 ROW = 22  # the height of a row in the chart, in pixels
@@ -34,7 +34,7 @@ def long_drains(name, old=0):
     return [
         f"drain,default,{profile},size={size},seconds=180,seed={seed},"
         f"alarms_per_command=3,receive_max={receive_max},old={old}"
-        for seed in (1, 2, 3)
+        for seed in range(1, 6)
     ]
 
 
