@@ -149,10 +149,11 @@ class Case(harness.CliTest):
             r"(?:postbag\S+|firmware|app|mosquitto)\.service: Failed with.*",
             machine.shell.output("journalctl -b -o cat _PID=1")), [])
 
-    def assert_refused(self, command, words):
+    def assert_refused(self, command, *phrases):
         code, said = self.server.shell.type(command)
         self.assertNotEqual(code, 0, said)
-        self.assertIn(words, said)
+        for phrase in phrases:
+            self.assertIn(phrase, said)
         self.assertNotIn("Installed", said)
         return said
 
@@ -309,7 +310,9 @@ class Fleet(Case):
         shell = self.server.shell
         shell.run(f"cp -r {BACKUPS}/{self.date} cut &&"
                   " truncate -s -900 cut/fleet.dump")
-        self.assert_refused("postbag-restore cut", "end of file")
+        # PostgreSQL's words for the cause depend on where the cut falls.
+        self.assert_refused("postbag-restore cut", "pg_restore: error: could",
+                            "cannot load /root/cut/fleet.dump")
         self.assertLessEqual(self.put, set(self.stored()))
         self.assertEqual(shell.output(WORKER), "active")
 
