@@ -84,8 +84,8 @@ class Configurations(rig.Case):
                  and path.parent.name != "tests"}
         replying = [path for path in texts if "reply_topics =" in texts[path]]
         self.assertTrue(replying)
-        # The meter's server reads plain JSON over MQTT 3.1.1, where that answer
-        # would be an empty message.  Its handler reports failures itself.
+        # The meter's server reads plain JSON over MQTT 3.1.1, where that
+        # answer would be an empty message.  Its handler reports failures.
         self.assertCountEqual([path.name for path in replying
                                if "reply_dead = 1" not in texts[path]],
                               ["meter.ini", "existing-firmware.md"])
