@@ -516,8 +516,10 @@ function loadDriver() {
   const own = typeof __dirname === "string" ? [`${__dirname}/index.js`] : [];
   let failure;
   for (const file of [...own, ...callerFiles(), process.argv[1] ?? "[eval]"]) {
-    const load = createRequire(file.startsWith("file:") ? file : resolve(file));
+    let load;
     try {
+      // A relative name cannot be resolved if the working directory is gone.
+      load = createRequire(file.startsWith("file:") ? file : resolve(file));
       load.resolve(name);
     } catch (error) {
       failure = error;

@@ -116,6 +116,21 @@ class Install(languages.Case):
                 self.assertEqual(run("env", f"DB={self.db_path}", "node",
                                      *words, cwd=folder), "true\n")
 
+    def test_connect_needs_no_working_directory(self):
+        self.npm(0)
+        # Code that runs in a vm has a relative file name.
+        (self.project / "app.js").write_text(
+            "const { connect } = require('postbag');"
+            "const vm = require('node:vm');"
+            "const call = vm.runInThisContext('(f, x) => f(x)');"
+            "process.chdir(process.argv[3]);"
+            "require('node:fs').rmdirSync(process.argv[3]);"
+            "console.log(call(connect, process.argv[2]).open)")
+        gone = Path(self.folder, "gone")
+        gone.mkdir()
+        self.assertEqual(
+            run("node", self.project / "app.js", self.db_path, gone), "true\n")
+
     def test_npm_installs_the_client_as_a_copy_of_a_folder(self):
         self.npm(0, "--install-links")
 
