@@ -261,6 +261,20 @@ class View:
         return (self.trail.has_other_dest and message.lane == 0
                 and message.may_overflow)
 
+    def may_die_unconfirmed(self, message):
+        """Whether a detach may have made this message dead while it waited for
+        its receipt.  The back end may have it all the same."""
+        return (self.may_be_detached(message)
+                and bool(self.trail.sent(message))
+                and self.may_need_receipt(message))
+
+    def may_trim_unconfirmed(self, loss, message):
+        """Whether `loss` may count the dead copy that a detach has left of
+        this message.  The drop of such a copy is never marked exact."""
+        return (loss.reason == "dead_overflow" and not loss.exact
+                and bool(self.trail.ever("dead_max_rows"))
+                and self.may_die_unconfirmed(message))
+
     def applies(self, loss, message):
         if message.topic is None:
             return True
@@ -278,6 +292,8 @@ class View:
                                        in self.trail.sent(message)))
         if loss.reason == "detached":
             return self.may_be_detached(message)
+        if self.may_trim_unconfirmed(loss, message):
+            return True
         if loss.reason == "dead_overflow":
             return message in self.beyond_share or (
                 bool(self.trail.ever("dead_max_rows"))
@@ -386,10 +402,15 @@ class View:
         for message in self.own:
             copies = message.replays + message.handed_back + message.rewound
             copies += self.may_count_twice(message)
-            copies += (
-                message not in missing and message.seq not in self.state.held
-                and (not self.has_arrived(message)
-                     or self.may_count_as_dropped(message)))
+            is_gone = (message not in missing
+                       and message.seq not in self.state.held)
+            if is_gone and (not self.has_arrived(message)
+                            or self.may_count_as_dropped(message)):
+                copies += 1
+            elif is_gone and self.may_die_unconfirmed(message):
+                matching.add((message, "unconfirmed"), [
+                    loss for loss in self.records[message]
+                    if self.may_trim_unconfirmed(loss, message)])
             for copy in range(copies):
                 matching.add((message, copy), self.records[message])
         return matching

@@ -295,6 +295,22 @@ class Controls(unittest.TestCase):
         self.send(older)
         self.expect("overcounted", "falsely_dropped")
 
+    def test_message_that_a_detach_made_dead_may_be_trimmed(self):
+        self.trail.options = [(0, {**OPTIONS, "dead_max_rows": 3})]
+        message = self.put(may_overflow=True)
+        self.send(message)
+        self.record(1, 1, 1, "dead_overflow", exact=False)
+        self.expect("overcounted")
+        self.trail.has_other_dest = True
+        self.expect()
+        self.record(1, 1, 2, "dead_overflow", exact=False)
+        self.expect("overcounted")
+        self.record(1, 1, 1, "dead_overflow")
+        self.expect("overcounted", "falsely_dropped")
+        self.record(1, 1, 1, "dead_overflow", exact=False)
+        message.lane = 1
+        self.expect("overcounted")
+
     def test_gap_of_one_detach_does_not_excuse_the_next_detach(self):
         self.trail.has_other_dest = True
         _, between, last = (self.put(may_overflow=True) for _ in range(3))
