@@ -2,8 +2,9 @@
 """The rules for a run on an emulated SD card.
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
-    does not count while the card stalls, the checker has the write lock, or
-    a script fills the gaps that `put --lines` leaves.
+    does not count while the card stalls, the checker has the write lock, a
+    script fills the gaps that `put --lines` leaves, or two relays fill each
+    other's gaps while they mark oversized messages as dead.
 P2. A slow card costs no connection.
 """
 from collections import namedtuple
