@@ -83,7 +83,8 @@ class Episode:
         if progress := self.world.progress:
             waits, excuses = progress.waits, progress.excuses()
             self.card_waits = progress_model.longest(waits, excuses)
-            self._record(progress_model.too_slow(waits, excuses, self.began))
+            self._record(progress_model.too_slow(waits, excuses, self.began,
+                                                 progress.limits()))
 
     def _note(self, text):
         self.log.append(f"{time.time() - self.began:5.1f} s  {text}")
@@ -245,7 +246,6 @@ class Episode:
         world, since = self.world, time.time()
         if not world.progress:
             return True
-        world.progress.excuse_rival_relays(self.began)
         self._note("commands and alarms are timed")
         world.progress.time_commands()
         world.progress.time_alarms()

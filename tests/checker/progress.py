@@ -32,7 +32,7 @@ class Progress:
             world.folder, card.library_beside(world.tools.command),
             card.PROFILES[world.plan.card], world.plan.seed)
         self.stalls = []  # a Span for each stall so far
-        # A Span for each time in which programs may fill each other's gaps.
+        # A Span for each `put --lines` that ran beside a busy script.
         self.gaps_filled = []
         self.waits = {kind: [] for kind in LIMITS}
         self._application, self._starts = None, 0
@@ -50,12 +50,10 @@ class Progress:
     def excuses(self):
         return self.stalls + self.gaps_filled + self.world.devices[0].locked
 
-    def excuse_rival_relays(self, began):
-        """Excuses the waits since `began` if two relays may both have marked
-        messages as dead.  Each does that in a loop of synced commits, and
-        fills the gaps that the other leaves (docs/connection.md)."""
-        if len(self.world.relays) > 1 and self.world.plan.packet_limit:
-            self.gaps_filled.append(Span(began, time.time()))
+    def limits(self):
+        plan = self.world.plan
+        has_rivals = len(plan.dests) > 1 and plan.packet_limit
+        return progress_model.RIVAL_LIMITS if has_rivals else LIMITS
 
     def start_application(self):
         self._starts += 1

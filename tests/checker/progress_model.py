@@ -2,9 +2,8 @@
 """The rules for a run on an emulated SD card.
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
-    does not count while the card stalls, the checker has the write lock, a
-    script fills the gaps that `put --lines` leaves, or two relays fill each
-    other's gaps while they mark oversized messages as dead.
+    does not count while the card stalls, the checker has the write lock, or
+    a script fills the gaps that `put --lines` leaves.
 P2. A slow card costs no connection.
 """
 from collections import namedtuple
@@ -16,6 +15,10 @@ Span = namedtuple("Span", "began ended")
 # Postbag's loops leave the lock free once a second, and a commit may miss that
 # twice.  It must stay clear of the usual busy timeout of 5 s.
 LIMITS = {"commit": 3.5, "alarm": 2.5, "command": 4}
+# Two relays on one database fill each other's gaps while both mark oversized
+# messages as dead.  A commit must then stay within the busy timeout that
+# docs/connection.md asks for with two relays.
+RIVAL_LIMITS = {**LIMITS, "commit": 10}
 
 
 def unexcused(wait, excuses):
@@ -35,10 +38,10 @@ def longest(waits, excuses):
 
 
 @rule("P1", "a wait is too long for the card's stalls")
-def too_slow(waits, excuses, start):
+def too_slow(waits, excuses, start, limits=LIMITS):
     for kind, spans in waits.items():
         for wait in spans:
-            if (seconds := unexcused(wait, excuses)) > LIMITS[kind]:
+            if (seconds := unexcused(wait, excuses)) > limits[kind]:
                 yield (f"{kind} at {wait.began - start:.1f} s: {seconds:.1f} s"
                        f" of {wait.ended - wait.began:.1f} s have no excuse")
 

@@ -25,6 +25,14 @@ class Controls(unittest.TestCase):
                 violation, = model.too_slow(waits, stalls, 0)
                 self.assertEqual(len(violation.examples), 1)
 
+    def test_rival_relays_may_delay_only_a_commit_and_only_for_10_s(self):
+        def is_late(kind, seconds):
+            return bool(model.too_slow({kind: [Span(0, seconds)]}, [], 0,
+                                       model.RIVAL_LIMITS))
+        self.assertFalse(is_late("commit", 7))
+        self.assertTrue(is_late("commit", 11))
+        self.assertTrue(is_late("alarm", 7))
+
     def test_only_a_later_connect_is_a_reconnect(self):
         trails = [Trail("gw", "main", connected_at=10)]
         self.assertEqual(model.reconnected(trails, 11), [])
