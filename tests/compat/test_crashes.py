@@ -15,6 +15,8 @@ import test_starter_product as product  # noqa: E402
 WITHOUT_BUG = [(name, mark, code.replace(
     "_exit(99);", 'return postbag_reply_text(w, cmd, "works");'))
     for name, mark, code in product.UPDATE]
+NEW_TRIGGER = ("schema: trigger outbox_limit_bytes is not as this library"
+               " writes it")
 
 
 class Crashes(product.WithUpdate):
@@ -25,9 +27,19 @@ class Crashes(product.WithUpdate):
         return self.build(product.STARTER, edits, libraries + [
             word for word in product.LINK if word.startswith(("-l", "-p"))])
 
-    def verify(self):
-        for command in released.command("0.9.0"), rig.COMMAND:
-            subprocess.run([command, "verify", self.db_path], check=True)
+    def verify(self, has_new_trigger=False):
+        """An older verify reports today's trigger of max_bytes, until its own
+        relay has started. It may report nothing else."""
+        subprocess.run([rig.COMMAND, "verify", self.db_path], check=True)
+        done = subprocess.run(
+            [released.command("0.9.0"), "verify", self.db_path], text=True,
+            capture_output=True, check=False)
+        self.assertEqual(done.returncode, 6 if has_new_trigger else 0,
+                         done.stdout)
+        if has_new_trigger:
+            self.assertEqual([line for line in done.stdout.splitlines()
+                              if not line.startswith(("main: ", "  dropped"))],
+                             [NEW_TRIGGER])
 
     def test_fallback_between_two_crashes_and_forward_again(self):
         old = self.build_old(product.UPDATE)
@@ -35,7 +47,7 @@ class Crashes(product.WithUpdate):
         # 0.9.0 records each crash as if it were the first in a row.
         for program in old, self.update, old, self.update:
             self.wait_crash(self.start(program))
-            self.verify()
+            self.verify(has_new_trigger=program != old)
         self.check_crashes_end(topic)
         self.assertEqual(
             self.db.value("SELECT attempts FROM inbox WHERE id = '1'"), 5)
