@@ -23,7 +23,6 @@ from commands_model import Command, Consumer
 from episode import PATIENCE_S, lasting
 from messages import Publication
 from plan import Event
-from progress_model import Span
 from suite import SuiteEpisode, SuitePlan, SuiteWorld
 from world import BURST
 
@@ -141,23 +140,12 @@ class CommandWorld(SuiteWorld):
             self._end_puller(runner)
         super().close()
 
-    def _script_runs(self):
-        """Returns how often the pulling script has run its handler."""
-        ids = {one.id for one in self.sent if one.consumer.runner == "script"}
-        return sum(line.partition(" ")[0] in ids for line in
-                   self.runs_path.read_text("utf-8").splitlines())
+    def script_commits(self):
+        path = Path(f"{self.runs_path}.commits")
+        return list(map(float, path.read_text("utf-8").split()
+                        if path.exists() else ()))
 
     # Each public method below carries out the plan's event of the same name.
-
-    def put(self, relay, count, by, style, seed, oversized=False):
-        """`put --lines` leaves gaps for the application, but the script's
-        short-lived commands can fill them (docs/connection.md).  So the waits
-        beside it are excused if the script was busy too."""
-        began, runs = time.time(), self._script_runs()
-        super().put(relay, count, by, style, seed, oversized)
-        if (self.progress and by == "cli" and count > 1
-                and self._script_runs() > runs):
-            self.progress.gaps_filled.append(Span(began, time.time()))
 
     def _publish(self, commands):
         backend.publish(self.broker.port, [

@@ -246,6 +246,7 @@ class Episode:
         world, since = self.world, time.time()
         if not world.progress:
             return True
+        world.progress.excuse_script()
         self._note("commands and alarms are timed")
         world.progress.time_commands()
         world.progress.time_alarms()

@@ -3,7 +3,7 @@
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
     does not count while the card stalls, the checker has the write lock, or
-    a script fills the gaps that `put --lines` leaves.
+    a script fills the gaps that Postbag's loops leave.
 P2. A slow card costs no connection.
 """
 from collections import namedtuple
@@ -19,6 +19,16 @@ LIMITS = {"commit": 3.5, "alarm": 2.5, "command": 4}
 # messages as dead.  A commit must then stay within the busy timeout that
 # docs/connection.md asks for with two relays.
 RIVAL_LIMITS = {**LIMITS, "commit": 10}
+# The loops leave their gap within this time after each full second since boot.
+GAP_S = .31
+
+
+def filled_seconds(commits, boot_at):
+    """Returns a Span for each second in whose gap a script has committed.  Its
+    short-lived commands cannot know of the gap (docs/connection.md).
+    `commits` are seconds since boot, and the boot was at `boot_at`."""
+    return [Span(boot_at + second, boot_at + second + 1) for second in
+            sorted({int(at) for at in commits if at % 1 <= GAP_S})]
 
 
 def unexcused(wait, excuses):

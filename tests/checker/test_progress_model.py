@@ -25,6 +25,10 @@ class Controls(unittest.TestCase):
                 violation, = model.too_slow(waits, stalls, 0)
                 self.assertEqual(len(violation.examples), 1)
 
+    def test_script_excuses_only_the_seconds_whose_gap_it_has_filled(self):
+        self.assertEqual(model.filled_seconds([5.1, 5.2, 6.5, 7.9, 8.3], 100),
+                         [Span(105, 106), Span(108, 109)])
+
     def test_rival_relays_may_delay_only_a_commit_and_only_for_10_s(self):
         def is_late(kind, seconds):
             return bool(model.too_slow({kind: [Span(0, seconds)]}, [], 0,
