@@ -27,10 +27,10 @@ class Crashes(product.WithUpdate):
         return self.build(product.STARTER, edits, libraries + [
             word for word in product.LINK if word.startswith(("-l", "-p"))])
 
-    def verify(self, has_new_trigger=False):
+    def verify_with_both(self, has_new_trigger):
         """An older verify reports today's trigger of max_bytes, until its own
         relay has started. It may report nothing else."""
-        subprocess.run([rig.COMMAND, "verify", self.db_path], check=True)
+        self.verify()
         done = subprocess.run(
             [released.command("0.9.0"), "verify", self.db_path], text=True,
             capture_output=True, check=False)
@@ -47,8 +47,9 @@ class Crashes(product.WithUpdate):
         # 0.9.0 records each crash as if it were the first in a row.
         for program in old, self.update, old, self.update:
             self.wait_crash(self.start(program))
-            self.verify(has_new_trigger=program != old)
+            self.verify_with_both(has_new_trigger=program != old)
         self.check_crashes_end(topic)
+        self.verify_with_both(has_new_trigger=True)
         self.assertEqual(
             self.db.value("SELECT attempts FROM inbox WHERE id = '1'"), 5)
 
@@ -58,7 +59,7 @@ class Crashes(product.WithUpdate):
         self.wait_crash(self.start(self.update))
         with self.running(old):
             self.assertEqual(self.wait_answer(topic), "works")
-        self.verify()
+        self.verify_with_both(has_new_trigger=False)
 
 
 if __name__ == "__main__":
