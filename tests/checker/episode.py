@@ -85,6 +85,9 @@ class Episode:
             self.card_waits = progress_model.longest(waits, excuses)
             self._record(progress_model.too_slow(waits, excuses, self.began,
                                                  progress.limits()))
+            self._record(progress_model.too_slow(
+                waits, progress.blocked(), self.began,
+                progress_model.SCRIPT_LIMITS))
 
     def _note(self, text):
         self.log.append(f"{time.time() - self.began:5.1f} s  {text}")

@@ -47,8 +47,12 @@ class Progress:
                 left = state.free_us / 1e6 - time.monotonic()
                 self.stalls.append(Span(now - POLL_S, now + max(left, 0)))
 
+    def blocked(self):
+        """Returns the Spans in which no program could commit."""
+        return self.stalls + self.world.devices[0].locked
+
     def excuses(self):
-        return self.stalls + self.gaps_filled + self.world.devices[0].locked
+        return self.blocked() + self.gaps_filled
 
     def excuse_script(self):
         """Excuses the gaps that a script has filled so far."""

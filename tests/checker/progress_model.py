@@ -3,7 +3,7 @@
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
     does not count while the card stalls, the checker has the write lock, or
-    a script fills the gaps that Postbag's loops leave.
+    a script fills the gaps that Postbag's loops leave (up to SCRIPT_LIMITS).
 P2. A slow card costs no connection.
 """
 from collections import namedtuple
@@ -21,6 +21,8 @@ LIMITS = {"commit": 3.5, "alarm": 2.5, "command": 4}
 RIVAL_LIMITS = {**LIMITS, "commit": 10}
 # The loops leave their gap within this time after each full second since boot.
 GAP_S = .31
+# The longest waits when the gaps that a script has filled are no excuse.
+SCRIPT_LIMITS = dict.fromkeys(LIMITS, 10)
 
 
 def filled_seconds(commits, boot_at):
