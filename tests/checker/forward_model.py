@@ -201,16 +201,29 @@ class View:
                 newer.topic == row.topic and newer.seq > row.seq
                 for newer in self.history.outbox.rows)
 
+    def may_expect_own_value(self, one):
+        """Whether the relay may expect its own value on the topic of `one`.
+        It does once it has written there, until it forwards a newer value."""
+        forwarded = {send.payload for send in self.sends[1 - one.side]
+                     if send.at < one.at}
+        replaced_at = max(
+            (other.at for other in self.history.published
+             if other.retain and other.payload in forwarded
+             and (other.side, other.topic) == (one.side, one.topic)),
+            default=0)
+        return any(send.retain and send.topic == one.topic
+                   and send.fate != "refused" and send.at > replaced_at
+                   for send in self.sends[one.side])
+
     def may_be_skipped(self, one, topic):
         """Whether the relay may take `one` for an outdated replayed value, and
         not forward it to `topic`. All of these must hold:
-        - The broker has marked this retained message as replayed.
-        - The relay has published a retained value on the same topic there.
+        - The broker may have marked this retained message as replayed.
+        - The relay may expect its own value on the same topic there.
         - That topic has a newer value."""
         published = self.history.published
         return (one.retain and topic in self.owed(one, one.marking)
-                and any(send.retain and send.topic == one.topic
-                        for send in self.sends[one.side])
+                and self.may_expect_own_value(one)
                 and any(newer.retain and newer.side == one.side
                         and newer.topic == one.topic
                         for newer in published[published.index(one) + 1:]))

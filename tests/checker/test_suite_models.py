@@ -124,6 +124,16 @@ class Forwarding(Case):
         del self.history.published[0]
         self.expect("lost")
 
+    def test_a_skip_needs_the_relay_as_the_last_writer(self):
+        self.send(self.publish(LOCAL, "set/a", retain=True), REMOTE,
+                  "gw/set/a")
+        self.send(self.publish(REMOTE, "gw/set/a", retain=True), LOCAL,
+                  "set/a")
+        self.publish(REMOTE, "gw/set/a", retain=True).marking = FILTERS
+        self.send(self.publish(REMOTE, "gw/set/a", retain=True), LOCAL,
+                  "set/a")
+        self.expect("lost")
+
     def test_excluded_or_unmatched_message_is_not_forwarded(self):
         for topic in ("up/secret", "private/a"):
             self.outbox.sends.clear()
