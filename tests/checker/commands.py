@@ -23,6 +23,7 @@ from commands_model import Command, Consumer
 from episode import PATIENCE_S, lasting
 from messages import Publication
 from plan import Event
+from progress_model import Span
 from suite import SuiteEpisode, SuitePlan, SuiteWorld
 from world import BURST
 
@@ -146,6 +147,16 @@ class CommandWorld(SuiteWorld):
                         if path.exists() else ()))
 
     # Each public method below carries out the plan's event of the same name.
+
+    def put(self, relay, count, by, style, seed, oversized=False):
+        """`put --lines` leaves gaps for the application, but the consumers
+        that it has locked out commit in them (docs/connection.md).  So its
+        time is excused if a handler has run meanwhile."""
+        began, logged = time.time(), self.runs_path.stat().st_size
+        super().put(relay, count, by, style, seed, oversized)
+        if (self.progress and by == "cli" and count > 1
+                and self.runs_path.stat().st_size > logged):
+            self.progress.gaps_filled.append(Span(began, time.time()))
 
     def _publish(self, commands):
         backend.publish(self.broker.port, [

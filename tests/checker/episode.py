@@ -87,7 +87,7 @@ class Episode:
                                                  progress.limits()))
             self._record(progress_model.too_slow(
                 waits, progress.blocked(), self.began,
-                progress_model.SCRIPT_LIMITS))
+                progress_model.FILLED_GAP_LIMITS))
 
     def _note(self, text):
         self.log.append(f"{time.time() - self.began:5.1f} s  {text}")

@@ -3,7 +3,8 @@
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
     does not count while the card stalls, the checker has the write lock, or
-    a script fills the gaps that Postbag's loops leave (up to SCRIPT_LIMITS).
+    a script or a consumer fills the gaps that Postbag's loops leave (up to
+    FILLED_GAP_LIMITS).
 P2. A slow card costs no connection.
 """
 from collections import namedtuple
@@ -16,13 +17,13 @@ Span = namedtuple("Span", "began ended")
 # twice.  It must stay clear of the usual busy timeout of 5 s.
 LIMITS = {"commit": 3.5, "alarm": 2.5, "command": 4}
 # Two relays on one database fill each other's gaps while both mark oversized
-# messages as dead.  A commit must then stay within the busy timeout that
+# messages as dead.  A commit must then stay clear of the busy timeout that
 # docs/connection.md asks for with two relays.
 RIVAL_LIMITS = {**LIMITS, "commit": 10}
 # The loops leave their gap within this time after each full second since boot.
 GAP_S = .31
-# The longest waits when the gaps that a script has filled are no excuse.
-SCRIPT_LIMITS = dict.fromkeys(LIMITS, 10)
+# The longest waits when filled gaps are no excuse.
+FILLED_GAP_LIMITS = dict.fromkeys(LIMITS, 10)
 
 
 def filled_seconds(commits, boot_at):
