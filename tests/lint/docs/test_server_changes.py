@@ -15,7 +15,7 @@ from test_server_faults import BACK_UP, NEW, OPTIONS
 
 SECOND_WORKER = pages.section(pages.read("docs/backend/operations.md"),
                               "### A second worker")
-UPGRADING = pages.read("docs/upgrading.md")
+UPGRADING = pages.read("docs/upgrading-older.md")
 BROKER = "mqtts://broker.example.com:8883"
 READY = "curl -s -w ' %{http_code}' localhost:8080/ready"
 READINGS = "SELECT count(*) FROM postbag_message WHERE topic LIKE '%/level'"
@@ -162,7 +162,8 @@ class ServerOfRelease091(Case):
         self.shell.commands(guide.RECOVER.replace("2 done", "1 done"))
         self.wait_for_readings(self.readings)
 
-        self.shell.follow(pages.section(UPGRADING, "## Rolling back"))
+        self.shell.follow(pages.section(
+            UPGRADING, "## Rolling back to 0.9.1 or older"))
         self.assertEqual(self.shell.output(options), old_options)
         self.shell.run(self.INSTALL_OLD)
         self.assertIn("0.9.1", self.shell.output("postbag-backend --version"))
