@@ -61,6 +61,10 @@ payload waited
 """, "0.9.1": """\
 queued fills the outbox
 kept pong
+""", "0.10.0": """\
+never expires
+expires within its ttl
+live_dropped 1
 """}
 
 

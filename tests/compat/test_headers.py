@@ -11,7 +11,7 @@ import release
 
 PATH_COUNTS = {"0.1.0": 22, "0.2.0": 23, "0.3.0": 23, "0.4.0": 24,
                "0.5.0": 24, "0.6.0": 24, "0.7.0": 24, "0.8.0": 24, "0.9.0": 24,
-               "0.9.1": 24}
+               "0.9.1": 24, "0.10.0": 24}
 INCLUDE_GUARD = re.compile(r"POSTBAG_\w+_H")
 VERSION = re.compile(r"POSTBAG_(SCHEMA_)?VERSION.*")
 NUMBER = re.compile(r" (\d+|INT64_C\(\d+\))")

@@ -479,6 +479,10 @@ class From091(From090):
     version = rollback_to = "0.9.1"
 
 
+class From0100(From091):
+    version = rollback_to = "0.10.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -565,14 +569,23 @@ class KilledFrom090To090(KilledFrom090):
 
 class KilledFrom091(From091):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom091To091(KilledFrom091):
+    rollback_to = "0.9.1"
+
+
+class KilledFrom0100(From0100):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
     From010, From020, From030, From040, From050, From060, From070, From080,
-    From090, KilledFrom010To030, KilledFrom020To020, KilledFrom020To030,
-    KilledFrom030To030, KilledFrom040To040, KilledFrom050To050,
-    KilledFrom060To060, KilledFrom070To070, KilledFrom080To080,
-    KilledFrom090To090)
+    From090, From091, KilledFrom010To030, KilledFrom020To020,
+    KilledFrom020To030, KilledFrom030To030, KilledFrom040To040,
+    KilledFrom050To050, KilledFrom060To060, KilledFrom070To070,
+    KilledFrom080To080, KilledFrom090To090, KilledFrom091To091)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
