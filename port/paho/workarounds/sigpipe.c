@@ -3,9 +3,9 @@
  * Workaround for Paho 1.3.12 to 1.3.16: a write to a dead socket raises SIGPIPE,
  * which can end the process that hosts us (issues 1346, 1386).
  *
- * Paho writes without MSG_NOSIGNAL.  It sets SIGPIPE to be ignored, but only at the
- * first connection of the process.  The application may want its own SIGPIPE
- * handler, so Postbag never changes the signal's disposition.
+ * Paho writes without MSG_NOSIGNAL.  It sets SIGPIPE to be ignored whenever it creates
+ * a handle while it has no other.  The application may undo that at any time, and
+ * Postbag never changes the signal's disposition.
  *
  * Instead we block SIGPIPE on the threads that write:
  * - Paho's threads inherit a signal mask that blocks it (threads.c).
