@@ -108,8 +108,8 @@ class Prometheus(rig.Case):
         alerts = re.findall(r"alert: (\w+)", pages.read(RULES))
         self.assertEqual(re.findall(r"alertname: (\w+)", pages.read(TESTS)),
                          alerts)
-        self.assertEqual(re.findall(r"(?m)^\| `(Postbag\w+)`",
-                                    pages.read("docs/operations.md")), alerts)
+        guide = pages.read("docs/guides/monitoring.md")
+        self.assertEqual(re.findall(r"(?m)^\| `(Postbag\w+)`", guide), alerts)
 
 
 if __name__ == "__main__":

@@ -28,7 +28,7 @@ class Sizing(rig.Case):
 
     def test_each_queue_in_the_table_holds_the_fleets_windows(self):
         table = {name: cells for name, *cells in pages.table(
-            pages.read("docs/backend/README.md"), "Gateways")}
+            pages.read("docs/backend/operations.md"), "Gateways")}
         for gateways, window, queue in zip(
                 table["Gateways"], table["`receipt_window`"],
                 table["Mosquitto's `max_queued_messages`"], strict=True):

@@ -13,7 +13,7 @@ import harness
 import pages
 
 BACKUP, RESTORE, REPLACE = pages.blocks(
-    pages.section(pages.read("docs/operations.md"), "## Backups"), "sh run")
+    pages.section(pages.read("docs/storage.md"), "## Backups"), "sh run")
 BACKLOG = 3000
 # The size of the application's own data. The writer must commit many times
 # while this data is copied. Otherwise a backup method that starts again after

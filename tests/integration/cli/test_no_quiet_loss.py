@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests each way in which a message can be dropped. docs/operations.md lists
-them.
+"""Tests each way in which a message can be dropped. The guide on
+monitoring lists them.
 
 No command or SQL view may show a dropped message as published. `postbag check`
 must report the drop, unless an operator or the message itself asked for it."""

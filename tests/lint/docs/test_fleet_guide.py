@@ -23,6 +23,7 @@ from machines import host
 from reader import Reader
 
 PAGE = pages.read("docs/guides/fleet.md")
+RESTORES = pages.read("docs/backend/restore.md")
 ACCESS = pages.read("docs/guides/access.md")
 STARTER = "boards/starter/README.md"
 SERVER = pages.section(PAGE, "## The server")
@@ -36,8 +37,10 @@ def steps(heading):
 
 
 ISSUE, SIGN, PROVISION, ASK = steps("## Add a gateway")
-BACK_UP, _, REHEARSE, RESEND, RESTORE, NEW_SERVER, RECOVER = steps(
-    "## Back up and restore")
+BACK_UP, _, REHEARSE, RESTORE, NEW_SERVER, RECOVER = pages.blocks(
+    RESTORES, "sh")
+RESEND = pages.only_block("docs/rare-cases.md", "### A clone of the server",
+                          "sh")
 RETIRE, REPLACE = steps("## Replace or retire a gateway")
 INSTALL = steps("## The server")[0].splitlines()[0]
 INSTALL_STARTER, ENABLE_STARTER = pages.only_block(

@@ -10,7 +10,7 @@ import unittest
 import harness
 import pages
 
-RUNBOOK = "docs/operations.md"
+RUNBOOK, STORAGE = "docs/operations.md", "docs/storage.md"
 ODD, DAMAGED = b"gw/gw1/evt/odd", b"gw/gw1/evt/o+d"
 
 
@@ -58,13 +58,14 @@ class Guides(harness.CliTest):
 
     def test_blocks_of_the_runbook_run(self):
         self.run_page(RUNBOOK)
+        self.run_page(STORAGE)
         self.assertTrue(os.path.exists(self.path("damaged.db")))
         lost = self.json("lost", "ls", self.db, "--dest", "cloud2")
         self.assertEqual([row["reason"] for row in lost], ["damaged"])
 
     def test_blocks_of_the_other_pages_run(self):
         for page in pages.files(".md"):
-            if page != RUNBOOK:
+            if page not in (RUNBOOK, STORAGE):
                 with self.subTest(page):
                     self.run_page(page)
 

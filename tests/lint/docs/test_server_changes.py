@@ -336,7 +336,7 @@ class Monitor(Case):
         shell, vault = self.shell, self.set_up_vault()
         calls = "grep -c /postbag-backup /var/log/nginx/access.log"
         start = "systemctl start postbag-backup"
-        shell.follow(pages.section(guide.PAGE, "### Back up"))
+        shell.follow(pages.section(guide.RESTORES, "## Back up"))
         vault.until(calls, "1")
         sums = shell.output(f"cd {BACKUPS} && sha256sum */* && cd")
         self.assertEqual(
