@@ -1019,7 +1019,7 @@ class BackEnd(Case):
 # these, and then those that also run without POSTBAG_PROVE=1.
 EARLIER = {
     BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0",
-                        "0.9.0"]),
+                        "0.9.0", "0.9.1"]),
     DiscardedRows: ("0.7.0", ["0.7.0"]),
     DiscardedTopic: ("0.5.0", []),
     DropOldest: ("0.3.0", ["0.3.0"]),

@@ -253,6 +253,10 @@ class Remote091(Remote):
     suffix = "-091"
 
 
+class Remote0100(Remote):
+    suffix = "-0100"
+
+
 class Certificate(Case):
     def test_device_gets_its_name_from_the_certificate(self):
         if os.environ["POSTBAG_WITH_TLS"] != "1":

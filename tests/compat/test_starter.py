@@ -78,6 +78,10 @@ class Starter091(Starter):
     version, suffix = "0.9.1", "-091"
 
 
+class Starter0100(Starter):
+    version, suffix = "0.10.0", "-0100"
+
+
 if __name__ == "__main__":
     rig.need("cmake", "mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

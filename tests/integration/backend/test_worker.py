@@ -329,6 +329,9 @@ class Long(workers.Case):
     def test_workers_of_0_9_1_and_of_this_version_share_a_database(self):
         self.share_database("0.9.1")
 
+    def test_workers_of_0_10_0_and_of_this_version_share_a_database(self):
+        self.share_database("0.10.0")
+
     def share_database(self, version):
         def start_next():
             if len(running) == 1:

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: MIT
+"""Uses what the client of 0.10.0 added, on replies.db: a handler sees how long
+its command remains valid."""
+import sys
+
+from postbag import Inbox, connect
+
+db = connect(sys.argv[1])
+assert Inbox(db).on("valve", lambda command: {
+    "expires_in_ms": command.expires_in_ms}).step()
+db.close()
