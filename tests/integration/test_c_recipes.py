@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs the first example of postbag.h, and the C guide's recipes with the file
+"""Runs the first example of postbag.h, and the manual's recipes with the file
 from `postbag setup --remote`."""
 import concurrent.futures
 import contextlib
@@ -14,8 +14,10 @@ import pages
 import rig
 from test_pasted import ANSWERED, GUIDE, LINK, WithBackEnd
 
-RECIPES = ("## Send an alarm", "### Reboot after a reply",
-           "### A gateway that sleeps", "### A watchdog")
+RECIPES = ((GUIDE, "## Send an alarm"),
+           ("docs/rare-cases.md", "### Reboot after a reply"),
+           ("docs/guides/cellular.md", "## A gateway that sleeps"),
+           (GUIDE, "### A watchdog"))
 READING = "gw/gw1/data/level"
 
 
@@ -60,7 +62,7 @@ class Recipes(WithBackEnd):
         self.modem = faultproxy.Proxy(self.server.port)
         self.addCleanup(self.modem.close)
         self.program = self.build(
-            "".join(pages.only_block(GUIDE, one, "c") for one in RECIPES),
+            "".join(pages.only_block(*one, "c") for one in RECIPES),
             "recipes.c", "cc")
         ini = Path(self.folder, "gateway.ini")
         subprocess.run(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Claims by plain SQL: the statements in docs/commands.md,
+"""Claims by plain SQL: the statements in docs/database-format.md,
 from eight processes at once."""
 import hashlib
 import multiprocessing
@@ -16,7 +16,7 @@ FORK = multiprocessing.get_context("fork")
 
 
 CLAIM, FINISH, LEFT = pages.blocks(pages.section(
-    pages.read("docs/commands.md"), "### Claims by plain SQL"), "sql")
+    pages.read("docs/database-format.md"), "### Claims by plain SQL"), "sql")
 
 
 class Desk:

@@ -180,8 +180,8 @@ class Pull(ConsumerCase):
         self.wait_for_inbox("state", ("done",))
 
     def run_documented_script(self, program):
-        script = pages.only_block("docs/commands.md",
-                                  "### Pulling from a script", "sh")
+        script = pages.only_block("docs/guides/programs.md",
+                                  "## Pulling from a script", "sh")
         subprocess.run(
             ["sh", "-c", script.replace("gateway.db pump", "gateway.db a")
              .replace("gateway.db", '"$1"').replace("gw/gw1/", "")

@@ -17,7 +17,6 @@ class Python:
     PROGRAM = (sys.executable, "-B")
     SUFFIX = ".py"
     CLIENT = ROOT / "port/python/postbag.py"
-    GUIDE = "docs/guides/python.md"
 
     @classmethod
     def setUpClass(cls):
@@ -28,7 +27,6 @@ class Node:
     PROGRAM = ("node",)
     SUFFIX = ".js"
     CLIENT = ROOT / "port/node/postbag.js"
-    GUIDE = "docs/guides/node.md"
 
     @classmethod
     def setUpClass(cls):

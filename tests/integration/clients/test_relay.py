@@ -3,7 +3,6 @@
 Python or Node, selects the client."""
 import json
 import os
-import re
 import sqlite3
 import time
 
@@ -13,6 +12,8 @@ import pages
 import rig
 from node_tools import HERE, MODULES
 from reader import Reader
+
+GUIDE = pages.read("docs/guides/python.md")
 
 
 class WithRelay:
@@ -123,15 +124,14 @@ class WithRelay:
             "npm_config_legacy_peer_deps": "true",
             "npm_config_cache": f"{folder}/cache", "NODE_PATH": str(MODULES)})
         self.addCleanup(reader.close)
-        # The Node guide links to the steps that it shares with Python's.
-        shared = pages.read("docs/guides/python.md")
-        reader.follow(re.sub(
-            r"\(python\.md#([\w-]+)\)", lambda link: "\n" + pages.section(
-                shared, "## " + link[1].replace("-", " ").capitalize()),
-            pages.read(self.GUIDE)))
+        steps = {
+            ".py": ("Add the client", "Start the relay", "Send a message"),
+            ".js": ("Start the relay", "The same in Node")}[self.SUFFIX]
+        for heading in *steps, "Send it a command":
+            reader.follow(pages.section(GUIDE, f"## {heading}"))
 
     def test_program_in_the_guide_applies_each_command_once_if_killed(self):
-        program, = pages.blocks(pages.read(self.GUIDE), self.SUFFIX[1:])
+        program, = pages.blocks(GUIDE, self.SUFFIX[1:])
         self.assertLessEqual(program.count("\n"), 20)
         path = os.path.join(self.folder, "program" + self.SUFFIX)
         with open(path, "w", encoding="utf-8") as file:

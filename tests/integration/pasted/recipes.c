@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs the recipes from docs/guides/c.md, which the test copies into pasted.inc.
+ * Runs the C recipes from the manual, which the test copies into pasted.inc.
  * Each character on standard input calls one of them, and prints its result.
  */
 #include <stdio.h>

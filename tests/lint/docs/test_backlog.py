@@ -10,7 +10,7 @@ import pages
 from reader import Reader
 
 CLEAR = pages.only_block("docs/operations.md", "## Clear the queue", "sh")
-NEWEST_FIRST = pages.only_block("docs/concepts.md", "### Newest first", "sql")
+NEWEST_FIRST = pages.only_block("docs/delivery.md", "### Newest first", "sql")
 RECEIPTS = "[postbag]\nreceipt_topic = gw/gw1/receipts\nkeep_s = 2d\n"
 
 

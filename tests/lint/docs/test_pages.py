@@ -16,7 +16,12 @@ import option_rows
 import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
-MAX_README_BYTES = 10_000
+MAX_README_BYTES = 11_000
+# The most words that each reader of the README's "What to read" must read.
+MAX_WORDS = {"New C product": 14_000, "Existing C firmware": 15_500,
+             "Python or Node gateway": 13_750}
+READ_BY_ALL = {"docs/concepts.md", "docs/commands.md", "docs/caveats.md",
+               "docs/guides/disk.md"}
 MAX_CHANGELOG_BYTES = 8_000
 PUBLIC_TABLES = ("outbox", "outbox_status", "outbox_held", "outbox_lost",
                  "inbox")
@@ -57,6 +62,18 @@ class Pages(harness.CliTest):
     def test_readme_is_within_its_size_limit(self):
         self.assertLessEqual(len(PAGES["README.md"].encode()),
                              MAX_README_BYTES)
+
+    def test_first_pages_of_each_reader_are_within_their_word_limit(self):
+        """Counts as `wc -w` does.  docs/contributing.md says what to move."""
+        rows = dict(pages.table(PAGES["README.md"], "Your case")[1:])
+        self.assertCountEqual(rows, MAX_WORDS)
+        for reader, links in rows.items():
+            paths = {"README.md", *re.findall(r"\]\((.*?)\)", links)}
+            words = {path: len(PAGES[path].split()) for path in paths}
+            with self.subTest(reader):
+                self.assertLessEqual(READ_BY_ALL, paths)
+                self.assertLessEqual(sum(words.values()), MAX_WORDS[reader],
+                                     words)
 
     def test_changelog_is_within_its_size_limit(self):
         self.assertLessEqual(len(PAGES["CHANGELOG.md"].encode()),

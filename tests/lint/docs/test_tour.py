@@ -57,8 +57,8 @@ class Programs(harness.CliTest):
             f"[mqtt]\nuri = tcp://127.0.0.1:{broker.port}\nclient_id = gw1\n",
             "[consumer commands]\nfilter = gw/gw1/cmd/#\n")))
         process, log = self.start("postbag_example_gateway", config)
-        block = pages.only_block("docs/commands.md", "## A complete program",
-                                 "sh")
+        block = pages.only_block("docs/rare-cases.md",
+                                 "### Sending a command by hand", "sh")
         publish = block[block.index("mosquitto_pub"):].strip()
 
         def send():

@@ -133,7 +133,8 @@ CASE(test_finished_request_is_stored_with_its_id_hash_and_result)
         "http||a|32|done|1|201|1|NULL|NULL");
     /*
      * content_hash is the SHA-256 of the request's content, "open".
-     * docs/commands.md specifies this, so that other programs can write such rows.
+     * docs/database-format.md specifies this, so that other programs can write
+     * such rows.
      */
     assert_string_equal(
         sql_text(d->db, "SELECT lower(hex(content_hash)) FROM inbox"),
