@@ -10,8 +10,10 @@
 enum {
     FIRST_S = 10,
     LONGEST_S = FIRST_S << 8,
-    /* A hang-up that comes this long after the end of a pause is no repeat. */
-    FORGET_US = 10 * 60 * 1000000
+    /* A hang-up that comes this long after value_pause.end_us is no repeat. */
+    FORGET_US = 10 * 60 * 1000000,
+    /* The same, if nothing points to the values as its cause. */
+    SOON_US = 30 * 1000000
 };
 
 void postbag__value_pause_note(
@@ -41,17 +43,24 @@ void postbag__value_pause_hang_up(
 {
     int points_to_values =
         l->error_code == POSTBAG_EREFUSED || now_us < p->new_topic_us;
+    int is_repeat =
+        p->end_us != 0 &&
+        now_us - p->end_us <= (points_to_values ? FORGET_US : SOON_US);
 
+    p->is_same_message = seq != 0 && seq == p->seq;
+    p->seq = seq;
+    if (!p->is_same_message && !(points_to_values && is_repeat))
+        p->length_s = 0;
+    if (!p->is_same_message && !is_repeat &&
+        l->error_code != POSTBAG_EREFUSED) {
+        p->end_us = now_us;
+        return;
+    }
     for (size_t i = 0; i < RECENT_TOPICS; i++)
         if (now_us < p->topics[i].until_us)
             postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
                 "a live value on %s may have caused the disconnect",
                 p->topics[i].name);
-    p->is_same_message = seq != 0 && seq == p->seq;
-    p->seq = seq;
-    if (!p->is_same_message &&
-        (!points_to_values || now_us - p->end_us > FORGET_US))
-        p->length_s = 0;
     p->is_due = 1;
     p->ends = l->ends;
 }

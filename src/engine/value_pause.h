@@ -4,9 +4,10 @@
  *
  * Some brokers answer a forbidden topic or too high a rate by closing the
  * connection.  A value gets no PUBACK, so we cannot know whether it was the cause.
- * Every hang-up soon after a value therefore starts a pause, which begins with the
- * next connection.  During the pause, stored messages pass undisturbed, and a
- * poison message among them is found in the usual way.
+ * A first hang-up without a reason is taken for an outage.  Any other one soon after
+ * a value starts a pause, which begins with the next connection.  During the pause,
+ * stored messages pass undisturbed, and a poison message among them is found in the
+ * usual way.
  *
  * The pause doubles if the hang-up repeats.  But a restarted broker or a reset
  * from the network also looks like a hang-up, and must not lengthen the pause.  So
@@ -45,14 +46,15 @@ struct value_pause {
     int64_t seq;
     int is_same_message;
     uint32_t length_s; /* the length that a repeat doubles, or 0 */
-    int64_t end_us;    /* when the latest pause ends */
+    /* When the latest pause ends, or the time of a later hang-up that started none. */
+    int64_t end_us;
 };
 
 /* Records a sent value, which may cause a hang-up until until_us. */
 void postbag__value_pause_note(
     struct value_pause *p, const char *topic, int64_t until_us);
-/* Call when the broker has hung up soon after a value.  Logs the recent topics.
- * `seq` is the oldest stored message that was in flight, or 0. */
+/* Call when the broker has hung up soon after a value.  Logs the recent topics if a
+ * pause is due.  `seq` is the oldest stored message that was in flight, or 0. */
 void postbag__value_pause_hang_up(
     struct value_pause *p, const struct link *l, int64_t seq, int64_t now_us);
 /* Call for each new connection.  Starts the pause if one is due. */

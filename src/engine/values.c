@@ -236,7 +236,7 @@ int postbag__values_link_down(
     postbag__value_pause_hang_up(
         &v->pause, l, postbag__retry_oldest_lost(r), now_us);
     if (end != SUSPICION_QUOTA)
-        postbag__link_ease(l, now_us, 1, "live values will pause");
+        postbag__link_ease(l, now_us, 1, "the backoff starts again");
     return 1;
 }
 

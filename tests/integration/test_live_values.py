@@ -8,6 +8,7 @@ import re
 import subprocess
 import time
 
+import faultproxy
 import rig
 
 TOPIC = "live/gw1/power"
@@ -131,6 +132,18 @@ class LiveValues(rig.Case):
         found = re.search(r"postbag_live_dropped_total\{.*\} (\d+)",
                           self.command("metrics").stdout)
         return int(found[1]) if found else 0
+
+    def test_values_resume_at_once_after_a_reset(self):
+        broker = self.broker()
+        proxy = faultproxy.Proxy(broker.port)
+        self.addCleanup(proxy.close)
+        watcher = self.subscriber(broker, topic="live/#")
+        relay = self.relay(proxy.uri(), TEN_A_SECOND)
+        self.await_values(watcher, 1)
+        proxy.cut(reset=True)
+        relay.wait_err("outbound link: connected", 2)
+        self.await_values(watcher, 3)
+        self.assertNotIn("live value", relay.err())
 
     def test_broker_that_hangs_up_on_a_value_costs_no_message(self):
         """The mock hangs up on a forbidden topic, as RabbitMQ does."""

@@ -81,9 +81,19 @@ static int64_t held(struct engine_fixture *d, const char *state)
         "SELECT count(*) FROM outbox_held WHERE state LIKE '%s'", state);
 }
 
+/* The first hang-up without a reason is taken for an outage. */
+static void hang_up_once(struct engine_fixture *d)
+{
+    assert_ok(tick(d, "live/bad"));
+    assert_int_equal(next_pause_s(d), 0);
+    assert_null(strstr(logged, "live value"));
+}
+
 static void check_doubling(struct engine_fixture *d, int reason)
 {
     start(d, reason);
+    if (reason == 0)
+        hang_up_once(d);
     for (int s = 10; s <= 80; s *= 2) {
         assert_ok(tick(d, "live/bad"));
         assert_int_equal(next_pause_s(d), s);
@@ -123,6 +133,8 @@ CASE(test_pause_has_a_limit_and_is_forgotten)
     assert_has(logged, "pause for 2560 s");
     assert_null(strstr(logged, "pause for 5120 s"));
     step_ms(d, 601 * 1000);
+    logged[0] = '\0';
+    hang_up_once(d);
     assert_ok(tick(d, "live/bad"));
     assert_int_equal(next_pause_s(d), 10);
 }
@@ -130,6 +142,7 @@ CASE(test_pause_has_a_limit_and_is_forgotten)
 CASE(test_log_names_the_recent_topics_and_no_old_one)
 {
     start(d, 0);
+    hang_up_once(d);
     assert_ok(tick(d, "live/old"));
     run(d, "live/good", 10);
     assert_ok(publish_bytes(d, "live/bad", 1));
@@ -183,7 +196,7 @@ CASE(test_restarts_of_the_broker_do_not_lengthen_the_pause)
         hang_up(d, 0);
         step_ms(d, 5000);
         d->out->connect_err = POSTBAG_OK;
-        assert_int_equal(next_pause_s(d), 10);
+        assert_int_equal(next_pause_s(d), i == 0 ? 0 : 10);
     }
 }
 
@@ -193,7 +206,42 @@ CASE(test_resets_from_the_network_do_not_lengthen_the_pause)
     for (int i = 0; i < 4; i++) {
         run(d, "live/good", 6);
         hang_up(d, 0);
-        assert_int_equal(next_pause_s(d), 10);
+        assert_int_equal(next_pause_s(d), i == 0 ? 0 : 10);
+    }
+}
+
+CASE(test_first_reset_with_a_message_in_flight_causes_no_pause)
+{
+    start(d, 0);
+    run(d, "live/good", 1);
+    put_rows(d, "good", 3, 0);
+    step_ms(d, 1);
+    hang_up(d, 0);
+    assert_int_equal(next_pause_s(d), 0);
+    run(d, "live/good", 1);
+    assert_int_equal(cursor(d), 3);
+    assert_null(strstr(logged, "live value"));
+}
+
+CASE(test_reset_each_minute_causes_no_pause)
+{
+    start(d, 0);
+    for (int i = 0; i < 4; i++) {
+        run(d, "live/good", 60);
+        hang_up(d, 0);
+        assert_int_equal(next_pause_s(d), 0);
+    }
+    assert_null(strstr(logged, "live value"));
+}
+
+CASE(test_forbidden_value_each_minute_lengthens_the_pause)
+{
+    start(d, 0);
+    hang_up_once(d);
+    for (int s = 10; s <= 40; s *= 2) {
+        run(d, "live/good", 60);
+        assert_ok(tick(d, "live/bad"));
+        assert_int_equal(next_pause_s(d), s);
     }
 }
 
@@ -326,6 +374,7 @@ CASE(test_probes_of_a_forbidden_stored_topic_do_not_pause_values)
 static void check_pause_after_a_refusal(struct engine_fixture *d, int reason)
 {
     start(d, 0);
+    hang_up_once(d);
     put_rows(d, "forbidden", 1, 0);
     step_ms(d, 1000);
     assert_int_equal(fake_settle_all(d->out, NOT_AUTHORIZED), 1);
