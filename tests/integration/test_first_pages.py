@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: MIT
+"""Follows the manual's advice on stopping an action, on repeating a command,
+and on live values without C."""
+import contextlib
+import os
+import sqlite3
+import subprocess
+import sys
+from pathlib import Path
+
+import pages
+import rig
+from test_pasted import ANSWERED, PYTHONPATH, WithBackEnd
+
+COMMANDS = pages.read("docs/commands.md")
+STOPPING = pages.section(COMMANDS, "### Stop an action")
+START, CANCEL, STOP = pages.blocks(STOPPING, "sh")[0].splitlines()
+PYTHON = "docs/guides/python.md"
+
+
+class Case(WithBackEnd):
+    def start_relay(self, more):
+        """Runs the relay with the Python guide's file, less its consumer."""
+        ini = pages.edited(
+            pages.only_block(PYTHON, "## Start the relay", "ini"),
+            db=self.db_path, uri=self.server.uri()).partition("[consumer")[0]
+        Path(self.folder, "relay.ini").write_text(ini + more, "utf-8")
+        self.start_gateway(rig.COMMAND, "relay", "--config", "relay.ini")
+
+    def take(self, name):
+        """Starts a gateway that answers only the commands of this name."""
+        self.start_relay("[consumer pump]\nexec = echo ok\n"
+                         f"filter = gw/gw1/cmd/{name}\n")
+
+
+class Stop(Case):
+    def type(self, line):
+        subprocess.run(
+            ["sh", "-ec", line.replace(
+                "postbag-backend", f"{sys.executable} -m postbag_backend")],
+            cwd=self.folder, env={**os.environ, **PYTHONPATH},
+            timeout=rig.WAIT_S, check=True)
+
+    def sql(self, statement):
+        with contextlib.closing(sqlite3.connect(
+                Path(self.folder, "backend.db"), timeout=rig.WAIT_S,
+                isolation_level=None)) as db:
+            return db.execute(statement).fetchall()
+
+    def wait_command(self, name, condition):
+        rig.wait_for(
+            lambda: self.sql("SELECT 1 FROM postbag_command"
+                             f" WHERE name = '{name}' AND {condition}"),
+            f"{name} has {condition}")
+
+    def lose_start(self):
+        """Without its deadline, only a cancel ends the start in time."""
+        self.take("stop")
+        self.type(START.replace("--ttl 30s", ""))
+        self.wait_command("start", "sends > 0")
+
+    def test_cancel_lets_the_stop_pass_a_lost_start(self):
+        self.lose_start()
+        self.type(f"{CANCEL}\n{STOP}")
+        self.wait_command("stop", "state = 'answered'")
+
+    def test_stop_waits_behind_a_lost_start_until_the_sql_cancels_it(self):
+        self.lose_start()
+        self.type(STOP)
+        self.assertEqual(self.send("stop", "", "--key", "other")[0], ANSWERED)
+        self.wait_command("stop", "key = 'pump' AND sends = 0")
+        update, = (code for code in pages.quoted(pages.FENCE.sub("", STOPPING))
+                   if code.startswith("UPDATE"))
+        self.sql(update)
+        self.wait_command("stop", "key = 'pump' AND state = 'answered'")
+
+    def test_stop_is_sent_although_cancel_fails_for_an_answered_start(self):
+        self.take("+")
+        self.type(START)
+        self.wait_command("start", "state = 'answered'")
+        with self.assertRaises(subprocess.CalledProcessError):
+            self.type(CANCEL.partition("||")[0])
+        self.type(f"{CANCEL}\n{STOP}")
+        self.wait_command("stop", "state = 'answered'")
+
+
+class Repeat(Case):
+    def test_same_id_is_a_repeat_only_with_the_source_of_the_back_end(self):
+        self.assertIn("use the source `postbag-backend`", COMMANDS)
+        self.take("dose")
+        self.assertEqual(self.send("dose", "5", "--id", "42")[0], ANSWERED)
+        for source in "postbag-backend", "other":
+            self.publish(self.server, "gw/gw1/cmd/dose", "5",
+                         "-D", "publish", "user-property", "id", "42",
+                         "-D", "publish", "user-property", "source", source)
+        own = self.database()
+        done = "SELECT source FROM inbox WHERE state = 'done' ORDER BY arrival"
+        rig.wait_for(lambda: ("other",) in own.rows(done), "the new command")
+        self.assertEqual(own.rows(done), [("postbag-backend",), ("other",)])
+        self.assertEqual(own.rows("SELECT count(*) FROM inbox"), [(2,)])
+
+
+class Live(Case):
+    def test_values_cross_from_a_local_broker_without_being_stored(self):
+        local = self.broker(name="local")
+        self.start_relay(
+            "[consumer commands]\nfilter = gw/gw1/cmd/#\n" + pages.edited(
+                pages.only_block(PYTHON, "## Live values", "ini"),
+                uri=local.uri()))
+        dashboard = self.subscriber(self.server, topic="live/#")
+
+        def arrives():
+            self.publish(local, "live/gw1/flow", "7", "-q", "0")
+            return dashboard.messages()
+        rig.wait_for(arrives, "a value")
+        self.assertEqual(self.database().rows("SELECT * FROM outbox"), [])
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub")
+    rig.main()
