@@ -121,6 +121,9 @@ FROM inbox_sum WHERE open_rows > 64 AND NOT EXISTS
 const REPACK = `
 UPDATE inbox SET arrival = arrival
 WHERE arrival = :arrival AND arrival < (SELECT max(arrival) FROM inbox)`;
+// Without this note, the relay would warn that the handler has not replied.
+const NOTE_TOO_LARGE = `
+UPDATE inbox SET error = 'reply too large to store' WHERE arrival = :arrival`;
 const PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))";
 const AGE = `
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
@@ -1236,6 +1239,8 @@ class Inbox {
     }
     this.#sql(DONE,
       { arrival: attempt.arrival, attempts: attempt.count, answer, reply });
+    if (answer !== null && row.response_topic && reply === null)
+      this.#sql(NOTE_TOO_LARGE, { arrival: attempt.arrival });
     if (payload.length + (row.headers?.length ?? 0) > REPACK_BYTES)
       this.#sql(REPACK, { arrival: attempt.arrival });
   }

@@ -138,6 +138,9 @@ SELECT (SELECT value FROM outbox_meta WHERE key = 'inbox_repairs') AS repairs,
   AND due_ms > :since_ms AND state IN ('due', 'deferred')) AS retry_ms
 FROM inbox_sum WHERE open_rows > 64 AND NOT EXISTS
  (SELECT 1 FROM inbox WHERE consumer = :consumer AND state = 'deferred')"""
+# Without this note, the relay would warn that the handler has not replied.
+_NOTE_TOO_LARGE = """
+UPDATE inbox SET error = 'reply too large to store' WHERE arrival = :arrival"""
 # A row that shrinks keeps its page, unless its key is assigned.
 _REPACK = """
 UPDATE inbox SET arrival = arrival
@@ -1451,6 +1454,8 @@ class Inbox:
                 reply = self._keep_reply(attempt, answer, fields)
         self._sql(_DONE, arrival=attempt.arrival, attempts=attempt.count,
                   answer=answer, reply=reply)
+        if answer is not None and row["response_topic"] and reply is None:
+            self._sql(_NOTE_TOO_LARGE, arrival=attempt.arrival)
         if (len(row["payload"] or "") + len(row["headers"] or "")
                 > _REPACK_BYTES):
             self._sql(_REPACK, arrival=attempt.arrival)

@@ -194,7 +194,7 @@ static void fill_payload(struct command_decoder *d)
         f->is_text && postbag__utf8_is_valid(a->payload, a->payload_len);
 }
 
-static void fill_arrival(struct command_decoder *d)
+static void fill_arrival(struct command_decoder *d, struct inbox_now now)
 {
     const struct postbag_frame *f = d->frame;
     const struct identity *identity = &d->identity;
@@ -222,7 +222,7 @@ static void fill_arrival(struct command_decoder *d)
     a->expires_ms = (int64_t)f->expiry_s * 1000;
     if (f->expiry_s == 0)
         a->expires_ms = (int64_t)d->rule->ttl_s * 1000;
-    a->now = postbag__inbox_now(d->config->port, d->boot);
+    a->now = now;
 }
 
 static int has_options(const struct consumer *who)
@@ -252,7 +252,10 @@ int postbag__decode(struct command_decoder *d, const struct postbag_frame *f,
     if (err != POSTBAG_OK)
         return err;
     d->frame = postbag__identified_frame(d->identifier);
-    fill_arrival(d);
+    /* All copies of a command get one time, by which two_answers.c pairs them. */
+    fill_arrival(d, last != NULL
+                        ? d->arrival.now
+                        : postbag__inbox_now(d->config->port, d->boot));
     if (d->headers == NULL && make_headers(d) != POSTBAG_OK)
         return postbag__fail(
             &d->db->fault, POSTBAG_ENOMEM, "no memory for the headers");

@@ -13,6 +13,7 @@
  *   an operator discarded it            done   INBOX_DISCARDED
  *   dropped, as too many were dead      done   INBOX_DROPPED + its old error
  *   its reply was deleted (disk full)   done   INBOX_REPLY_DELETED
+ *   its reply was sent, but not stored  done   INBOX_REPLY_TOO_LARGE
  */
 #ifndef POSTBAG_SRC_INBOX_INBOX_ERRORS_H
 #define POSTBAG_SRC_INBOX_INBOX_ERRORS_H
@@ -63,6 +64,7 @@ static inline int inbox_error_is_no_id(const char *error)
 
 #define INBOX_DROPPED "dropped: "
 
+#define INBOX_REPLY_TOO_LARGE "reply too large to store"
 #define INBOX_REPLY_DELETED "reply deleted"
 #define INBOX_HAS_LOST_REPLY "error = '" INBOX_REPLY_DELETED "'"
 

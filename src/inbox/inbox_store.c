@@ -307,7 +307,8 @@ static int require_change(struct db *db, int err)
 #define MARK_DONE \
     POSTBAG__INBOX_SHRINK \
     ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
-    " error = NULL WHERE arrival = ?1 AND state = 'due'"
+    " error = iif(error = '" INBOX_REPLY_TOO_LARGE "', error, NULL)" \
+    " WHERE arrival = ?1 AND state = 'due'"
 
 /* Marks a command as done, which makes its row smaller.  POSTBAG__INBOX_REPACK
  * makes the freed space reusable, but it costs an extra write.

@@ -62,6 +62,7 @@ struct tally {
     /* The number of duplicates whose id came from their JSON payload.  It is used
      * to warn that a sender may have reused an id by mistake. */
     uint32_t json_repeats;
+    uint32_t unanswered; /* duplicates that await a reply in vain */
     uint32_t conflicts;
     uint32_t dead;
     /* These describe the last dead command or conflict.  id_place names the part of
@@ -96,6 +97,7 @@ struct receiver {
     struct echo_counter echoes;
     int has_warned_of_health;
     int has_warned_of_repeat;
+    struct log_limit unanswered_limit;
     struct log_limit cause_limits[sizeof(causes) / sizeof(causes[0])];
 
     int has_refused;
@@ -266,7 +268,9 @@ static int store_row(struct receiver *r, const struct consumer *who,
         t->duplicates++;
         t->json_repeats += identity->place != NULL &&
                            strncmp(identity->place, "json:", 5) == 0;
-        return answer_again(r, a);
+        err = awaits_reply(a) ? postbag__reply_is_missing(&r->db, a) : 0;
+        t->unanswered += err == 1;
+        return err < 0 ? err : answer_again(r, a);
     case INBOX_CONFLICT:
         t->conflicts++;
         t->dead_consumer = who->name;
@@ -471,6 +475,15 @@ static void log_warnings(
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "a command on %s is ignored as a duplicate; if the id in its"
             " payload names a device, set option identity",
+            topic);
+    }
+    /* One consumer's reply is enough, and a new copy may still get one. */
+    if (t->unanswered > 0 && t->unanswered == t->duplicates + t->accepted &&
+        postbag__log_allow(&r->unanswered_limit,
+            r->config.port->mono_us(r->config.port->ctx), LOG_INTERVAL_US)) {
+        postbag__printable(topic, sizeof(topic), f->topic);
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "a command on %s has ended without a reply, but its sender waits",
             topic);
     }
     if (t->unanswerable > 0) {

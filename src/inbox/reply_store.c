@@ -55,10 +55,11 @@ int postbag__reply_store(struct db *db, int64_t arrival,
     postbag_id_format(id, id_text);
     return SQL_RUN(db,
         "UPDATE main.inbox SET result = iif(?14, ?2, NULL),"
+        " error = iif(?14 OR state <> 'due', error, ?15),"
         " reply = iif(?14," REPLY_JSON ", NULL) WHERE arrival = ?1",
         SQL_INT(arrival),
         SQL_TEXT_OR_BLOB(m->is_text, m->payload, fits ? m->payload_len : 0),
-        REPLY_ARGS(m, id_text), SQL_INT(fits));
+        REPLY_ARGS(m, id_text), SQL_INT(fits), SQL_TEXT(INBOX_REPLY_TOO_LARGE));
 }
 
 /* A row counts only while its command is dead, and has not died again since.  The
@@ -216,6 +217,28 @@ int postbag__reply_find(
     if (err == 1)
         read_message(out);
     return err == 0 ? find_dead(db, a, out) : err;
+}
+
+int postbag__reply_is_missing(struct db *db, const struct inbox_arrival *a)
+{
+    int64_t arrival = 0;
+    int found = 0;
+    int is_silent = SQL_FIND(db,
+        "SELECT arrival FROM main.inbox WHERE consumer = ?1 AND source = ?2"
+        " AND id = ?3 AND state IN ('done', 'dead') AND result IS NULL"
+        " AND ifnull(error, '') NOT IN (?4, ?5)",
+        POSTBAG__INBOX_NAME(a), SQL_TEXT(INBOX_REPLY_DELETED),
+        SQL_TEXT(INBOX_REPLY_TOO_LARGE), SQL_TO(&arrival));
+
+    if (is_silent == 1 && postbag__has_column(db, "inbox_dead_reply", "status"))
+        found = SQL_FIND(db,
+            "SELECT 1 FROM main.inbox_dead_reply WHERE arrival = ?1",
+            SQL_INT(arrival));
+    if (is_silent == 1 && found == 0 && postbag__has_kept_table(db))
+        found =
+            SQL_FIND(db, "SELECT 1 FROM main.inbox_reply WHERE arrival = ?1",
+                SQL_INT(arrival));
+    return found == 1 ? 0 : found < 0 ? found : is_silent;
 }
 
 static void read_kept(struct reply_row *r)

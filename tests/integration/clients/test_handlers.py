@@ -194,7 +194,8 @@ class Handlers:
         self.store("large")
         self.once()
         self.assertEqual(self.kept("length(payload)"), [(70000,)])
-        self.assertEqual(self.inbox("state, result"), [("done", None)])
+        self.assertEqual(self.inbox("state, result, error"),
+                         [("done", None, "reply too large to store")])
 
     def test_async_handler_fails_and_commits_nothing(self):
         self.store("async")
