@@ -16,6 +16,17 @@ from test_command import PROGRAM
 STORE = "--handler=app:store"
 REFUSAL = "--observe needs its own database"
 RULES = backend.ROOT / "port/dist/prometheus/postbag-backend.rules.yml"
+ORM_REMEDY = "use --transaction"
+LATE_ORM = """
+import app, contextlib, psycopg
+def store(db, message):
+    import sqlalchemy
+    app.store(db, message)
+@contextlib.contextmanager
+def begin():
+    with psycopg.connect(open("url").read()) as db, db.transaction():
+        yield db, db
+"""
 
 
 class Case(workers.Case):
@@ -62,6 +73,23 @@ class Short(Case):
         self.feed("x", subtopic="res/backend")
         self.wait_count("postbag_id", 2)
         self.assertEqual(self.count("postbag_dead"), 0)
+
+    def test_worker_warns_once_of_an_orm_without_a_transaction(self):
+        """An empty module is the mock of the ORM."""
+        Path("sqlalchemy.py").touch()
+        Path("early.py").write_text("import sqlalchemy\nfrom app import store")
+        Path("late.py").write_text(LATE_ORM)
+        Path("url").write_text(self.url)
+        for done, (words, at_start, in_all) in enumerate((
+                ([STORE], 0, 0), (["--handler=early:store"], 1, 1),
+                (["--handler=late:store"], 0, 1),
+                (["--handler=late:store", "--transaction=late:begin"], 0, 0))):
+            worker = self.worker(*words, "--alone")
+            self.assertEqual(worker.err().count(ORM_REMEDY), at_start)
+            self.feed("x", "x")
+            self.wait_count("effect", 2 * done + 2)
+            self.assertEqual(worker.end(), 0)
+            self.assertEqual(worker.err().count(ORM_REMEDY), in_all)
 
 
 class Long(Case):

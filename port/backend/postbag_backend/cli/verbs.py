@@ -42,6 +42,8 @@ from .recover import recover
 from .send import send
 
 GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
+# These modules write on a connection of their own.
+ORMS = ("django.db.models", "sqlalchemy", "peewee", "pony.orm")
 # Signs of a connection string, an address or an unexpanded variable.
 NOT_A_FILE = re.compile(r"[=:@$]|^[\s~]|\s$")
 # An environment file can leave quotes, a CR or a BOM in a value.
@@ -172,6 +174,8 @@ def _run(db: Database, args: Namespace) -> int:
     begin = None if args.transaction is None else _load(args.transaction)
     handler = None if args.handler is None else _load_handler(args.handler)
     logs.restore()
+    if handler and not begin:
+        handler = _warning_of_orm(handler)
     writer = Writer(db, topics, handler, shared, args.consumer,
                     observe=args.observe,
                     watchdog=Watchdog(args.handler_timeout))
@@ -244,6 +248,22 @@ def _load_handler(name: str) -> Handler:
 
     def handler(*given: object) -> None:
         check_has_run(function(*given))
+    return handler
+
+
+def _warning_of_orm(function: Handler) -> Handler:
+    """Warns once: at the start, or after the call that imports an ORM."""
+    def warn() -> bool:
+        if found := not sys.modules.keys().isdisjoint(ORMS):
+            log.warning("the handler has loaded an ORM, whose writes can"
+                        " happen twice; to prevent that, use --transaction")
+        return found
+    has_warned = warn()
+
+    def handler(*given: Any) -> None:
+        nonlocal has_warned
+        function(*given)
+        has_warned = has_warned or warn()
     return handler
 
 
