@@ -4,8 +4,10 @@ import base64
 import contextlib
 import hashlib
 import logging
+import signal
 import sys
 import time
+from collections.abc import Iterator
 
 from ..db.database import Database, Unavailable, json_array
 from ..model import Error
@@ -97,6 +99,26 @@ def warn_if_absent(db: Database, queue: Queue, gateway: str) -> None:
     elif not found[0][0]:
         log.warning("%s is away; the %s waits for its return", safe(gateway),
                     queue.noun)
+
+
+@contextlib.contextmanager
+def logging_interrupts(queue: Queue, given_id: str) -> Iterator[None]:
+    """Logs the id before a signal has its usual effect."""
+    def on_signal(number: int, _frame: object) -> None:
+        log.warning("interrupted, but %s %s stays queued; see `%ss --id %s`"
+                    " before you send it again", queue.noun, safe(given_id),
+                    queue.noun, safe(given_id))
+        signal.signal(number, usual[number])
+        signal.raise_signal(number)
+
+    usual = {int(number): signal.signal(number, on_signal)
+             for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+             if signal.getsignal(number) != signal.SIG_IGN}
+    try:
+        yield
+    finally:
+        for number, handler in usual.items():
+            signal.signal(number, handler)
 
 
 def wait(db: Database, rows: Selection, timeout_s: float) -> dict[str, int]:

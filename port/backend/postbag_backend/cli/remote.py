@@ -33,10 +33,13 @@ def request(db: Database, args: Namespace) -> int:
     request_id = remote.ID_PREFIX + secrets.token_hex(8)
     rows = _queue(db, request_id, args)
     timeout_s = args.timeout or (math.inf if args.wait else DEFAULT_WAIT_S)
-    if args.gateway == FLEET:
-        code = queueing.wait_for_fleet(db, rows, request_id, timeout_s)
-    else:
-        code = _wait_for_one(db, rows, request_id, timeout_s, args)
+    with queueing.logging_interrupts(QUEUE, request_id):
+        with db.transaction(write=False):
+            queueing.warn_if_absent(db, QUEUE, args.gateway)
+        if args.gateway == FLEET:
+            code = queueing.wait_for_fleet(db, rows, request_id, timeout_s)
+        else:
+            code = _wait_for_one(db, rows, request_id, timeout_s, args)
     with db.transaction(write=False):
         if args.gateway == FLEET:
             print_reach(db, rows)
@@ -95,7 +98,6 @@ def _queue(db: Database, request_id: str, args: Namespace) -> Selection:
         rows, _ = queueing.add(db, QUEUE, args.gateway, request_id, {
             "name": args.verb, "payload": payload,
             "expires_ms": args.ttl and db.now_ms() + int(args.ttl * 1000)})
-        queueing.warn_if_absent(db, QUEUE, args.gateway)
     return rows
 
 

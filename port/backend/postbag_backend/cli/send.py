@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The verb `send`: queues a command, and waits for its outcome."""
+import contextlib
 import json
 import logging
 import math
@@ -11,7 +12,7 @@ import uuid
 from argparse import Namespace
 from typing import BinaryIO
 
-from ..db.database import Database
+from ..db.database import Database, json_array
 from ..model import Error
 from ..protocol import structured
 from ..protocol.settings_document import FLEET
@@ -26,6 +27,19 @@ MAX_FLEET_BYTES = 2**28  # each gateway's row has a copy of the payload
 CHUNK_BYTES = 1024 * 1024
 STORED_VERSION = ("(SELECT version FROM postbag_command_extra"
                   " WHERE command = number)")
+# Finds a command that waits ahead of one of the new ones.
+OLDER = """SELECT o.id FROM {rows} CROSS JOIN postbag_command AS n
+CROSS JOIN postbag_command AS o WHERE n.number = CAST(value->>0 AS bigint)
+  AND o.gateway = n.gateway AND o.state = 'waiting' AND o.number < n.number
+  AND (o.expires_ms <= {now}) IS NOT true"""
+OLDER_WARNINGS = {
+    "o.name = n.name AND CAST(o.payload AS {bytes}) = n.payload":
+        "the equal command %s still waits, so both can run; `cancel` stops one"
+        " that is not yet sent",
+    "coalesce(o.key, o.name) = coalesce(n.key, n.name) AND (o.sends > 1"
+    f" OR o.first_sent_ms < {{now}} - {commands.FIRST_RESEND_MS})":
+        "the command waits behind %s, which was sent but has no reply;"
+        " firmware must reply to every command, and `cancel` ends that wait"}
 log = logging.getLogger(__name__)
 
 
@@ -35,10 +49,20 @@ def send(db: Database, args: Namespace) -> int:
     if set(args.name) & set("+#"):
         raise Error("no command's name has + or #")
     command_id = str(uuid.uuid4()) if args.id is None else args.id
-    rows = _queue(db, command_id, args)
-    if not (args.wait or args.timeout):
-        print(command_id)
-        return 0
+    rows, new = _queue(db, command_id, args)
+    with queueing.logging_interrupts(rows.queue, command_id):
+        if not new:
+            log.warning("the id %s is already used, so nothing new is sent;"
+                        " a new command needs a new --id", safe(command_id))
+        _warn_of_obstacles(db, args, rows, new)
+        if args.wait or args.timeout:
+            return _wait(db, args, rows, command_id)
+    print(command_id)
+    return 0
+
+
+def _wait(db: Database, args: Namespace, rows: Selection,
+          command_id: str) -> int:
     timeout_s = args.timeout or math.inf
     if args.gateway == FLEET:
         return queueing.wait_for_fleet(db, rows, command_id, timeout_s)
@@ -111,7 +135,9 @@ def _check_fleet(db: Database, args: Namespace, payload: bytes) -> None:
         queueing.confirm(args.name, size)
 
 
-def _queue(db: Database, command_id: str, args: Namespace) -> Selection:
+def _queue(db: Database, command_id: str,
+           args: Namespace) -> tuple[Selection, list[int]]:
+    """Returns the rows with this id, and the numbers of the new ones."""
     payload, extra = _payload(args), _extra(args)
     if args.gateway == FLEET:
         _check_fleet(db, args, payload)
@@ -135,10 +161,29 @@ def _queue(db: Database, command_id: str, args: Namespace) -> Selection:
                 "SELECT 1 FROM postbag_command WHERE id = ? AND gateway <> ?",
                 command_id, args.gateway):
             raise Error(f"a different command has the id {command_id}")
+    return rows, new
+
+
+def _warn_of_obstacles(db: Database, args: Namespace, rows: Selection,
+                       new: list[int]) -> None:
+    """The command is queued, so a failure here must not become an error. For
+    example, a role may lack the right to read a table."""
+    with contextlib.suppress(Error), db.transaction(write=False):
+        if not new and "waiting" not in rows.counts(db):
+            return
         queueing.warn_if_absent(db, commands.QUEUE, args.gateway)
         if not args.structured:
             _warn_of_protocol(db, args.gateway)
-    return rows
+    with contextlib.suppress(Error), db.transaction(write=False):
+        for condition, warning in OLDER_WARNINGS.items():
+            for older, in db.run(
+                    f"{OLDER} AND {condition} ORDER BY o.number + 0 LIMIT 1",
+                    json_array([each] for each in new)):
+                log.warning(warning, safe(older))
+        if not db.run("SELECT 1 FROM postbag_worker_state"
+                      " WHERE state = 'running'"):
+            log.warning("no worker is running, so the command waits; see"
+                        " `status --workers`")
 
 
 def _warn_of_protocol(db: Database, gateway: str) -> None:
