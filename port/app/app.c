@@ -145,16 +145,10 @@ int postbag__app_set_up(struct app *a, const struct app_settings *s)
 
     if (err != POSTBAG_OK)
         return err;
-    if (c->reply_topics != NULL && c->reply_topics[0] != '\0') {
-        a->reply_topics = strdup(c->reply_topics);
-        if (a->reply_topics == NULL)
-            return postbag__app_report(a, POSTBAG_ENOMEM, "out of memory");
-    }
     const struct postbag_writer_config config = {.struct_size = sizeof(config),
         .db = a->parts.db,
         .port = c->port,
-        .engine = a->parts.engine,
-        .reply_topics = a->reply_topics};
+        .engine = a->parts.engine};
     err = postbag_writer_open(&a->parts.writer, &config, &why);
     if (err != POSTBAG_OK || s->app.setup == NULL)
         return postbag__app_report(a, err, why.text);
@@ -172,7 +166,6 @@ static void release(struct app *a)
     (void)sqlite3_close_v2(a->parts.db);
     postbag_close(a->parts.engine);
     free(a->remote);
-    free(a->reply_topics);
     free(a->device);
     free(a);
 }

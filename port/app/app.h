@@ -17,8 +17,7 @@ struct app {
     struct postbag_app parts;
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;
-    int log_level;      /* the most verbose level that is printed to stderr */
-    char *reply_topics; /* a copy of the option, which the writer points to */
+    int log_level; /* the most verbose level that is printed to stderr */
     char *device;
     pid_t process;
     /* The configuration file.  It is set only during postbag_app_open_file. */

@@ -128,6 +128,37 @@ CASE(test_begin_names_an_open_select)
     assert_ok(store(""));
 }
 
+/* ---- replies to pulled commands ---- */
+
+static int reply_with(struct engine_fixture *d, const char *reply_topics)
+{
+    const struct postbag_writer_config c = {.struct_size = sizeof(c),
+        .db = d->t.app,
+        .port = &d->sim.port,
+        .engine = d->p,
+        .reply_topics = reply_topics};
+    const struct postbag_message empty = {.struct_size = sizeof(empty)};
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+
+    postbag_writer_close(writer);
+    assert_ok(postbag_writer_open(&writer, &c, NULL));
+    assert_ok(postbag_inbox_next(writer, "a", &cmd));
+    assert_ok(postbag_begin(writer));
+    int err = postbag_reply(writer, &cmd, &empty, NULL);
+    postbag_rollback(writer);
+    return err;
+}
+
+CASE(test_writer_takes_the_engines_reply_topics_unless_it_has_its_own)
+{
+    open_firmware(d);
+    assert_ok(postbag_on(d->p, "a", "cmd/#", NULL, NULL));
+    command(d, "1");
+    assert_ok(reply_with(d, NULL));
+    assert_int_equal(reply_with(d, "other"), POSTBAG_EREFUSED);
+    assert_int_equal(reply_with(d, ""), POSTBAG_EREFUSED);
+}
+
 /* ---- a firmware that cannot store ---- */
 
 static void fail_for_minutes(struct engine_fixture *d, int minutes)
