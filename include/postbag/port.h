@@ -202,7 +202,12 @@ struct postbag_port {
 
         If the write lock was lost but `*version` still equals `expected`, nobody
         has committed meanwhile, so take the lock again.  If the lock was lost and
-        the numbers differ, return POSTBAG_EBUSY. */
+        the numbers differ, return POSTBAG_EBUSY.
+
+        With a NULL `version`, `expected` is normally 0.  Any other value asks only
+        whether this process has that many descriptors of the -shm file, or more,
+        which reveals a second copy of SQLite.  Return POSTBAG_ESTATE if it has.  A
+        port may ignore this question, and check as usual. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);

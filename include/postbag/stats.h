@@ -228,7 +228,10 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
         "room") \
     X(live_dropped, COUNTER, OK, \
         "Live values that were not sent, because the link was down, paused " \
-        "or too slow")
+        "or too slow") \
+    X(second_sqlite, STATE, CRITICAL, \
+        "Firmware with a second copy of SQLite, which can corrupt the " \
+        "database (see the log)")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -18,6 +18,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -65,7 +66,13 @@ static atomic_uint freed_guards = 1;
 /* This process's open descriptors for the files of one database. */
 struct open_files {
     struct descriptor db, shm, wal, deleted;
+    /* One copy of SQLite opens the -shm file once, for all its connections.  It opens
+     * it again only for another database file that has replaced the first. */
+    uint32_t shm_count;
+    int has_replaced_db;
 };
+
+enum { NAME_BYTES = 1024 }; /* twice the longest path that SQLite allows */
 
 int64_t postbag__linux_process_id(void *ctx)
 {
@@ -97,38 +104,57 @@ static struct descriptor *by_suffix(struct open_files *f, const char *suffix)
                : NULL;
 }
 
-/* Stores `fd` in *d if *d is still empty and `fd` looks like a descriptor of
- * SQLite: open for reading and writing, and with close-on-exec. */
-static void consider(struct descriptor *d, int fd)
+/* Records `fd`, whose file has the database's name and then `suffix`, if it looks
+ * like a descriptor of SQLite: open for reading and writing, and with
+ * close-on-exec. */
+static void consider(struct open_files *f, const char *suffix, int fd)
 {
+    struct descriptor *d = by_suffix(f, suffix);
     struct stat info;
 
-    if (d != NULL && d->fd < 0 && (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDWR &&
-        fcntl(fd, F_GETFD) == FD_CLOEXEC && stat_borrowed(fd, &info) == 0)
+    f->has_replaced_db |= strcmp(suffix, " (deleted)") == 0;
+    if (d == NULL || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR ||
+        fcntl(fd, F_GETFD) != FD_CLOEXEC)
+        return;
+    f->shm_count += d == &f->shm;
+    if (d->fd < 0 && stat_borrowed(fd, &info) == 0)
         *d = (struct descriptor){fd, info.st_dev, info.st_ino};
 }
 
-static void find_open_files(const char *path, struct open_files *f)
+/* Fills each descriptor of *f that is -1.  `real` is the database's real path, or
+ * NULL if that is unknown. */
+static void find_open_files(const char *real, struct open_files *f)
 {
-    char *real = realpath(path, NULL);
     DIR *folder = real == NULL ? NULL : opendir("/proc/thread-self/fd");
     const struct dirent *entry;
 
-    f->db.fd = f->shm.fd = f->wal.fd = f->deleted.fd = -1;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread has the stream */
     while (folder != NULL && (entry = readdir(folder)) != NULL) {
-        char name[1024]; /* twice the longest path that SQLite allows */
+        char name[NAME_BYTES];
         ssize_t len =
             readlinkat(dirfd(folder), entry->d_name, name, sizeof(name) - 1);
 
         name[len < 0 ? 0 : len] = '\0';
         if (strncmp(name, real, strlen(real)) == 0)
-            consider(by_suffix(f, name + strlen(real)),
-                (int)strtol(entry->d_name, NULL, 10));
+            consider(
+                f, name + strlen(real), (int)strtol(entry->d_name, NULL, 10));
     }
     if (folder != NULL)
         (void)closedir(folder);
-    free(real);
+}
+
+/* Counts the descriptors of the -shm file.  The count is 0 if the database was moved
+ * or replaced, because the guard's descriptor then has another name. */
+static uint32_t count_shm(const struct postbag_guard *g)
+{
+    struct open_files f = {0};
+    char link[48];
+    char real[NAME_BYTES] = "";
+
+    (void)snprintf(link, sizeof(link), "/proc/thread-self/fd/%d", g->db.fd);
+    if (readlink(link, real, sizeof(real) - 1) > 0)
+        find_open_files(real, &f);
+    return f.has_replaced_db ? 0 : f.shm_count;
 }
 
 /* Returns the number of hard links to the descriptor's file, which is 0 once the
@@ -206,6 +232,8 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
     const volatile uint32_t *version, uint32_t expected)
 {
     (void)ctx;
+    if (version == NULL && expected != 0)
+        return count_shm(g) < expected ? POSTBAG_OK : POSTBAG_ESTATE;
     if (links(&g->db) < 0)
         return POSTBAG_ESTORAGE;
     if (g->shm.fd < 0)
@@ -249,13 +277,16 @@ int postbag__linux_guard_new(
     void *ctx, const char *path, struct postbag_guard **out)
 {
     static atomic_uint count;
-    struct open_files f = {0};
+    struct open_files f = {
+        .db.fd = -1, .shm.fd = -1, .wal.fd = -1, .deleted.fd = -1};
+    char *real = realpath(path, NULL);
     struct postbag_guard *g;
     pid_t process = getpid();
     int err;
 
     *out = NULL;
-    find_open_files(path, &f);
+    find_open_files(real, &f);
+    free(real);
     /* If no descriptor of the database was found, succeed without a guard.  That
      * happens if /proc is missing, or if SQLite's VFS opens no file at this
      * path. */

@@ -108,12 +108,24 @@ int postbag__guard_check(struct db *db)
     if (postbag__db_has_moved(db))
         return postbag__fail(&db->fault, POSTBAG_ESTORAGE,
             "the database was moved, deleted or replaced: open it again");
-    if (g->locks != NULL)
-        err = g->port->guard_check(g->port->ctx, g->locks,
-            g->index != NULL && is_writing(db) ? g->index + INDEX_CHECKSUM
-                                               : NULL,
-            g->seen);
+    if (g->locks != NULL && g->index != NULL && is_writing(db))
+        err = g->port->guard_check(
+            g->port->ctx, g->locks, g->index + INDEX_CHECKSUM, g->seen);
+    else if (g->locks != NULL)
+        err = g->port->guard_check(g->port->ctx, g->locks, NULL, 0);
     if (g->wal_id != 0 && wal_id(db) != g->wal_id)
         err = POSTBAG_ESTORAGE;
     return explain(db, err);
+}
+
+int postbag__guard_has_second_sqlite(const struct db *db)
+{
+    const struct db_guard *g = &db->guard;
+    /* Our own SQLite has one descriptor of the -shm file, or none if the VFS
+     * unix-excl keeps the WAL's index on the heap.  An index that does not begin at a
+     * page boundary cannot be a mapping of that file. */
+    uint32_t ours = (uintptr_t)g->index % 4096 == 0;
+
+    return g->locks != NULL && g->port->guard_check(g->port->ctx, g->locks,
+                                   NULL, ours + 1) == POSTBAG_ESTATE;
 }

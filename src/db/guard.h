@@ -18,6 +18,9 @@
 #define POSTBAG__FORKED_TEXT \
     "this handle was opened before a fork: call fork() or daemon() before" \
     " you first open Postbag or SQLite"
+#define POSTBAG__ONE_SQLITE_TEXT \
+    "link only one SQLite, or run postbag relay and open nothing of Postbag" \
+    " in the firmware"
 
 /* Starts guarding the connection.  Call this after the connection's first read in
  * WAL mode.  From then on, postbag__commit calls postbag__guard_check, and
@@ -48,5 +51,9 @@ int postbag__guard_is_overtaken(const struct db *db);
  * - ESTORAGE if every commit on this connection could be lost.
  */
 POSTBAG_CHECK int postbag__guard_check(struct db *db);
+/* Returns 1 if another copy of SQLite in this process has the database open.  File
+ * locks belong to a process, so they do not keep two copies apart.  The call looks
+ * at every descriptor of the process, which can take milliseconds. */
+int postbag__guard_has_second_sqlite(const struct db *db);
 
 #endif

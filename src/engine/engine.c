@@ -94,6 +94,7 @@ static int open_database(struct engine *e)
         return err;
     err = postbag__db_open_backed(&e->db, c->port, c->db_path,
         DB_CREATE | e->shared.traits, DB_NORMAL, OPEN_BUSY_MS);
+    postbag__storage_check_sqlite(&e->storage, c->port->mono_us(c->port->ctx));
     if (err == POSTBAG_OK)
         err = postbag__db_check_writable(&e->db);
     if (err != POSTBAG_OK)
@@ -620,6 +621,7 @@ int postbag__engine_step(
     e->db.rest.must_not_sleep = 1;
     postbag__link_note_network(&e->out.link, now_us, reasons);
     postbag__link_note_network(&e->in.link, now_us, reasons);
+    postbag__storage_check_sqlite(&e->storage, now_us);
     if (postbag__storage_check_file(&e->storage, now_us))
         stop_links(e, now_us, 1);
     if (e->storage.has_moved) {

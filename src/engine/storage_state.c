@@ -6,6 +6,9 @@
 
 enum {
     FILE_CHECK_US = 10 * 1000000,
+    /* A developer's first run should find a second SQLite at once. */
+    FIRST_MINUTE_CHECK_US = 1000000,
+    MINUTE_US = 60 * 1000000,
     WRITE_TEST_US = 4 * 1000000,
     LOCK_TEST_US = 30 * 1000000,
     MAX_COMMIT_PAUSE_US = 600 * 1000000,
@@ -37,6 +40,26 @@ int postbag__storage_check_file(struct storage_state *s, int64_t now_us)
         postbag__log(s->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
             "the database is back in its place");
     return s->has_moved;
+}
+
+/* This only reports, because firmware whose second copy just reads often works. */
+void postbag__storage_check_sqlite(struct storage_state *s, int64_t now_us)
+{
+    if (now_us < s->sqlite_check_us)
+        return;
+    if (s->sqlite_check_us == 0)
+        s->opened_us = now_us;
+    s->sqlite_check_us =
+        now_us +
+        (now_us - s->opened_us < MINUTE_US ? FIRST_MINUTE_CHECK_US : MINUTE_US);
+    if (!postbag__guard_has_second_sqlite(s->ctx->db))
+        return;
+    /* The problem stays, because the firmware can open the database again. */
+    s->sqlite_check_us = INT64_MAX;
+    s->ctx->shared->meter.second_sqlite.count = 1;
+    postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_ESQLITE,
+        "a second copy of SQLite in this process has opened the database, and"
+        " can corrupt it: " POSTBAG__ONE_SQLITE_TEXT);
 }
 
 static int write_error(const struct storage_state *s)

@@ -20,6 +20,8 @@ struct storage_state {
     int64_t damage_pause_us;
     int64_t file_check_us; /* when to update has_moved next */
     int has_moved;         /* the database files or their locks are gone */
+    int64_t opened_us;
+    int64_t sqlite_check_us; /* when to look for a second SQLite next */
 
     /* The last results of postbag__test_access and postbag__test_commit. */
     int access_error, commit_error;
@@ -39,6 +41,9 @@ struct storage_state {
 /* Updates has_moved if a check is due.  Returns 1 if this call has found that
  * the database file was moved. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us);
+/* Reports a second copy of SQLite in the process, if a check is due.  Call it at the
+ * open and in each step.  No step is scheduled for it. */
+void postbag__storage_check_sqlite(struct storage_state *s, int64_t now_us);
 /* Tests whether the database can be written, if that test is due.  has_changed says
  * whether there was a commit since the last call.  Returns 1 if a test commit has
  * failed.  The caller should then try a checkpoint, which may make writes work

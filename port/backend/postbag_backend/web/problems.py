@@ -189,6 +189,11 @@ PROBLEMS = {
         "Another program has dropped a part of its database.",
         "Run `postbag init` on the gateway, and make that program leave"
         " Postbag's tables alone."),
+    "second_sqlite": (
+        "Its firmware has a second copy of SQLite, which can corrupt its"
+        " database.",
+        "Fix the firmware: link only one SQLite, or run `postbag relay` and"
+        " open nothing of Postbag in the firmware."),
     "sessions_lost": (
         "The broker has lost its session.",
         "Nothing is needed, because the back end sends its unanswered"
