@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Decides what becomes of a message that the broker does not accept.
- * docs/concepts.md has the rules as users see them.
+ * docs/delivery.md has the rules as users see them.
  *
  *   message.c    a single message: its attempts, and its key's order
  *   probe.c      keeps a refused topic's messages back, and probes the topic

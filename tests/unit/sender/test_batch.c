@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which messages share a batch, and which messages of a pipelined key are in
- * flight together.  The rules are in docs/wire-format.md and docs/concepts.md. */
+ * flight together.  The rules are in docs/wire-format.md and docs/delivery.md. */
 #include "db_invariants.h"
 #include "relay.h"
 #include "unit.h"
