@@ -97,8 +97,6 @@ class Reader:
                 self.until("cat broker.log", "running")
             elif re.match(r"mosquitto_sub .* & ", command):
                 self.until("cat broker.log", "Sending SUBACK")
-            elif "-HUP $broker" in command:
-                self.until("cat broker.log", "Reloading")
 
     def save(self, name, text):
         path = os.path.join(self.folder, name)

@@ -3,6 +3,7 @@
 # The checks of `install`.  Each failure names its cause and its remedy.
 
 broker_file=/etc/mosquitto/conf.d/postbag.conf
+broker_log=/var/log/mosquitto/mosquitto.log
 
 # Prints the broker's configuration files that have such a line.
 files_with() {
@@ -23,6 +24,16 @@ check_existing_broker() {
         fail "a broker or worker is already set up; first copy your CA's folder," \
             "with ca.pem, ca.key and any revoked.txt, to /etc/postbag-ca"
     fi
+}
+
+check_broker_log() {
+    [ -n "$(files_with 'log_dest\s+file')" ] && [ -z "$(files_with 'log_dest\s+none')" ] ||
+        return 0
+    printf '%s\n' "The rotation of the broker's log reloads it, which can crash it or lose messages.
+To log to the journal instead, run these commands. Each gateway then reconnects once.
+    printf 'log_dest %s\\n' none stderr >/etc/mosquitto/conf.d/journal.conf
+    systemctl restart mosquitto
+    mv $broker_log $broker_log.old"
 }
 
 # Checks the user's own CA before the broker and the worker get copies of it.

@@ -98,7 +98,7 @@ restart_broker() {
     systemctl reset-failed mosquitto 2>/dev/null || true
     systemctl restart mosquitto ||
         fail "the broker does not start; correct this, and run 'systemctl restart mosquitto':
-$(journalctl -q -o cat -n 2 -t mosquitto; tail -n 2 /var/log/mosquitto/mosquitto.log)"
+$(journalctl -q -o cat -n 4 -t mosquitto; tail -n 2 /var/log/mosquitto/mosquitto.log 2>/dev/null)"
 }
 
 # Prints the workers and pushers that run, or wait for their next start.

@@ -54,6 +54,7 @@ TIMERS = ("receipt_s = 2s\nack_delay_ms = 100\nstart_jitter_ms = 1\n"
 DB = "/var/lib/postbag/gateway.db"
 BACKUPS = "/var/backups/postbag"
 WORKER = "systemctl show -P ActiveState postbag-backend@main"
+BROKER_LOG = "journalctl -q -u mosquitto"
 YEAR_S = 365 * 86400
 
 
@@ -360,12 +361,12 @@ class Fleet(Case):
     def assert_locked_out(self, gateway, name):
         self.server.take(gateway, "etc/postbag/device.pem",
                          "etc/postbag/device.key")
-        self.server.shell.run(": >/var/log/mosquitto/mosquitto.log")
+        since = self.server.shell.output("date +@%s.%6N")
         self.assert_refused(
             "mosquitto_pub -h broker.example.com -p 8883 -q 1 -n --cafile"
             " /etc/postbag-ca/ca.pem --cert device.pem --key device.key"
             f" -t gw/{name}/x", "Error")
-        self.server.shell.until("cat /var/log/mosquitto/mosquitto.log",
+        self.server.shell.until(f"{BROKER_LOG} --since {since}",
                                 "certificate verify failed")
 
     def replace_a_board(self):
@@ -547,7 +548,7 @@ def main():
         print("skipped: only root can boot the machines")
         sys.exit(77)
     machines.isolate([*PACKAGES, "libpaho-mqtt1.3", "sqlite3", "nginx", "curl",
-                      "rsync", "openssh-client", "dropbear"])
+                      "rsync", "openssh-client", "dropbear", "logrotate"])
     unittest.main(verbosity=2)
 
 

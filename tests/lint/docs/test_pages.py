@@ -105,6 +105,17 @@ class Pages(harness.CliTest):
         self.assertEqual([path for path, text in texts.items() if re.search(
             r"wal_autocheckpoint(\s*=|\((.*?,)?)\s*0\b", text)], [])
 
+    def test_no_page_or_script_reloads_mosquitto(self):
+        """docs/brokers.md has the reason."""
+        texts = PAGES | {
+            str(path): path.read_text("utf-8", "replace")
+            for folder in ("port/dist", "boards")
+            for path in Path(pages.ROOT, folder).rglob("*")
+            if path.is_file() and "node_modules" not in path.parts}
+        self.assertEqual([path for path, text in texts.items() if re.search(
+            r"(HUP|kill -1|reload(-or-restart)?) \W?(mosquitto|\$broker)"
+            r"|mosquitto (force-)?reload\b", text)], [])
+
     def test_generated_parts_of_the_pages_are_up_to_date(self):
         stale = [path for path, text in
                  generate.generated(harness.POSTBAG).items()

@@ -10,7 +10,7 @@ import pages
 import rig
 import test_fleet_guide as guide
 import test_server_faults as faults
-from test_fleet_guide import BACKUPS, INSTALL, NEW_SERVER
+from test_fleet_guide import BACKUPS, BROKER_LOG, INSTALL, NEW_SERVER
 from test_server_faults import BACK_UP, NEW, OPTIONS
 
 SECOND_WORKER = pages.section(pages.read("docs/backend/operations.md"),
@@ -77,7 +77,7 @@ class Case(faults.Case):
 
     def assert_worker_is_undisturbed(self):
         self.assertNotIn("already connected", self.shell.output(
-            "grep backend /var/log/mosquitto/mosquitto.log"))
+            f"{BROKER_LOG} | cat - /var/log/mosquitto/*.log | grep backend"))
 
     def assert_clone_takes_nothing(self):
         """The clone's disk is a copy after a crash, as a snapshot is."""
@@ -171,6 +171,50 @@ class ServerOfRelease091(Case):
         self.assertEqual(int(self.sql(READINGS)), self.readings)
 
 
+class StoppedWorker(Case):
+    """After a reload, mosquitto drops the messages for an absent client."""
+    ROTATE = "logrotate --force /etc/logrotate.d/mosquitto"
+
+    def install(self):
+        """The broker's earlier log is large enough to be rotated."""
+        self.shell.run("seq 30000 >>/var/log/mosquitto/mosquitto.log")
+        self.assertNotIn("log_dest", self.shell.output(INSTALL))
+
+    def assert_loses_nothing(self, *changes):
+        self.add_gateway()
+        gateway = self.python.shell
+        gateway.run("sed -i /^receipt_/d /etc/postbag/gateway.ini && systemctl"
+                    " restart postbag-relay@gateway")
+        self.shell.run("systemctl stop postbag-backend@main")
+        for change in changes:
+            self.shell.commands(change)
+            self.put_readings()
+        self.assertEqual(self.sql(READINGS), "0")
+        self.shell.run("systemctl start postbag-backend@main")
+        self.wait_for_readings(20 * len(changes))
+
+    def test_changes_of_the_manual_and_log_rotation_lose_nothing(self):
+        self.assert_loses_nothing(
+            self.ROTATE, *re.findall("`(systemctl.*mosquitto)`", guide.ACCESS),
+            *pages.blocks(pages.section(UPGRADING, "## From 0.9.1 or older"),
+                          "sh"))
+
+
+class StoppedWorkerOfRelease0100(StoppedWorker):
+    def install(self):
+        git_history.extract("0.10.0", self.server.root / "root/old", "port")
+        self.shell.run(ServerOfRelease091.INSTALL_OLD)
+
+    def test_changes_of_the_manual_and_log_rotation_lose_nothing(self):
+        step = pages.only_block("docs/upgrading.md",
+                                "### Let the broker log to the journal", "sh")
+        self.assertEqual(re.findall(r"(?m)^    (\w.*)", self.shell.output(
+            INSTALL)), step.splitlines())
+        self.assert_loses_nothing(step, self.ROTATE)
+        self.assertNotIn("log_dest", self.shell.output(INSTALL))
+        self.shell.until(BROKER_LOG, "backend")
+
+
 class Spare(Case):
     """The worker uses the broker's public name, as on an older server."""
 
@@ -258,13 +302,13 @@ class Spare(Case):
             self.assertRegex(shell.output(INSTALL), "(?s)start nothing.*--now")
         with self.subTest("a replacement on the spare"):
             shell.run("postbag-ca issue gw1 && rm gw1.*; postbag-replace gw1")
-            self.shell.run("! grep gw1 /var/log/mosquitto/mosquitto.log")
+            self.shell.run(f"! {BROKER_LOG} | grep gw1")
         with self.subTest("a server whose broker is on another machine"):
             self.shell.run("systemctl stop postbag-backend@main")
             shell.run("systemctl enable postbag-backend@main && rm gw1.* &&"
                       f" echo POSTBAG_BACKEND_BROKER={BROKER} >>{OPTIONS} &&"
                       " postbag-replace gw1")
-            self.shell.run("grep gw1 /var/log/mosquitto/mosquitto.log")
+            self.shell.until(BROKER_LOG, "gw1")
 
 
 class Steps(Case):
