@@ -1,19 +1,37 @@
 # SPDX-License-Identifier: MIT
 """Tests the starter's handler for the server with repeated and odd
 messages."""
+import contextlib
 import json
 import runpy
 import sqlite3
+import tarfile
+import tempfile
 import unittest
 
 import backend
 import rig
 from postbag_backend import Message
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.store import schema
 from postbag_backend.testing import deliver
 
 SERVER = backend.ROOT / "boards/starter/server"
 TABLES = (SERVER / "tables.sql").read_text("utf-8")
-handle = runpy.run_path(str(SERVER / "tank.py"))["handle"]
+TANK = runpy.run_path(str(SERVER / "tank.py"))
+handle, run = TANK["handle"], TANK["run"]
+
+
+def init(database):
+    with contextlib.closing(open_database(database, True)) as db:
+        schema.create(db)
+
+
+def released_tables():
+    with tarfile.open(
+            backend.ROOT / "tests/compat/0.10.0/starter.tar.gz") as archive:
+        return archive.extractfile(
+            "boards/starter/server/tables.sql").read().decode()
 
 
 def result(gateway="gw1", **changes):
@@ -23,9 +41,51 @@ def result(gateway="gw1", **changes):
 
 class Sqlite(unittest.TestCase):
     def setUp(self):
-        self.db = sqlite3.connect(":memory:")
+        path = self.enterContext(tempfile.TemporaryDirectory()) + "/backend.db"
+        init(path)
+        self.db = sqlite3.connect(path)
         self.addCleanup(self.db.close)
-        self.db.executescript(TABLES)
+        self.script = self.db.executescript
+        self.script(TABLES)
+
+    def command(self, id_, state, gateway="gw1", name="dose"):
+        run(self.db, "INSERT INTO postbag_command(gateway, name, id, payload,"
+            " state) VALUES (?, ?, ?, ?, ?)", gateway, name, id_, b"", state)
+        self.db.commit()
+
+    def outcomes(self):
+        return self.db.execute("SELECT gateway, command, litres, result"
+                               " FROM dose_outcome ORDER BY 1, 2").fetchall()
+
+    def test_only_an_expired_or_rejected_dose_is_not_started(self):
+        for state in "waiting", "answered", "rejected", "expired", "unknown":
+            self.command(state, state)
+        self.command("other", "expired", name="valve")
+        self.assertEqual(self.outcomes(), [
+            ("gw1", "expired", None, "not started"),
+            ("gw1", "rejected", None, "not started")])
+
+    def test_result_wins_over_the_state_and_outlasts_the_command(self):
+        self.command("a", "rejected")  # an operator then requeued it
+        deliver(handle, self.db, result())
+        self.assertEqual(self.outcomes(), [("gw1", "a", 5, "done")])
+        self.db.execute("DELETE FROM postbag_command")
+        self.assertEqual(self.outcomes(), [("gw1", "a", 5, "done")])
+
+    def test_result_of_another_gateway_does_not_count(self):
+        self.command("a", "expired")
+        deliver(handle, self.db, result("gw2"))
+        self.assertEqual(self.outcomes(), [("gw1", "a", None, "not started"),
+                                           ("gw2", "a", 5, "done")])
+
+    def test_script_adds_the_view_to_older_tables_and_may_be_repeated(self):
+        self.script("DROP VIEW dose_outcome; DROP TABLE dose_result;"
+                    + released_tables())
+        self.db.commit()
+        deliver(handle, self.db, result())
+        self.script(TABLES)
+        self.script(TABLES)
+        self.assertEqual(self.outcomes(), [("gw1", "a", 5, "done")])
 
     def results(self):
         return self.db.execute("SELECT gateway, command, litres, result"
@@ -72,7 +132,9 @@ class Postgresql(Sqlite):
         server = backend.empty_postgresql()
         import psycopg
         self.db = self.enterContext(psycopg.connect(server.url()))
-        self.db.execute(TABLES)
+        init(server.url())
+        self.script = self.db.execute
+        self.script(TABLES)
 
 
 if __name__ == "__main__":
