@@ -19,6 +19,7 @@ from test_pasted import BACKEND, LINK, PYTHONPATH
 SERVER = Path(pages.ROOT, "boards/starter/server")
 PROBE = (f"{rig.HERE}/dose_probe.c", *(f"-Wl,--wrap={name}" for name in (
     "db_run", "postbag_end", "hardware_dose", "hardware_stop_dose")))
+DEADLINE = "-D", "publish", "message-expiry-interval", "3600"
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 # For a kill at each step: the result, and all that the motor has done.
 WHOLE = ["on", "whole"]
@@ -69,12 +70,12 @@ class Case(product.Case):
             json.dumps(arguments).encode(),
             ttl_s and int(1000 * (time.time() + ttl_s)))
 
-    def order(self, ttl_s=None):
+    def order(self, ttl_s=3600):
         self.sent += 1
         self.send("dose", f"order {self.sent}", {"litres": self.sent}, ttl_s)
         return self.sent
 
-    def order_until(self, point, ttl_s=None):
+    def order_until(self, point, ttl_s=3600):
         self.file(f"hold-{point}").touch()
         count = self.firmware.err().count(f"holds at {point}")
         litres = self.order(ttl_s)
@@ -100,7 +101,7 @@ class Case(product.Case):
 
     def outcome(self, litres):
         (result, amount), = rig.wait_for(lambda: self.server.rows(
-            "SELECT result, litres FROM dose_result WHERE gateway = 'gw1'"
+            "SELECT result, litres FROM dose_outcome WHERE gateway = 'gw1'"
             " AND command = ?", f"order {litres}"), f"result {litres}")
         self.assertEqual(amount, litres)
         return result, self.motor(litres)
@@ -158,6 +159,36 @@ class Kills(Case):
         self.assertEqual(self.start(self.starter).popen.wait(rig.WAIT_S), 1)
         self.assertEqual(self.motor(0), ["reset"])
 
+    def test_second_copy_leaves_the_running_dose_alone(self):
+        def start_second():
+            second = self.start(self.starter)
+            self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
+            self.assertIn("already running", second.err())
+            self.assertEqual(self.motor(0), ["reset"])
+
+        self.connect()
+        litres = self.order_until("motor")
+        text = self.ini.read_text("utf-8")
+        self.ini.write_text("not valid", "utf-8")
+        start_second()
+        self.ini.unlink()  # an editor replaces the file
+        self.ini.write_text(text, "utf-8")
+        start_second()
+        self.release("motor")
+        self.check(litres, "done", WHOLE)
+        self.check_end()
+
+    def test_dose_without_a_deadline_is_not_started(self):
+        self.connect()
+        litres = self.order(ttl_s=None)
+        self.assertEqual([("not started",)], rig.wait_for(
+            lambda: self.server.rows("SELECT result FROM dose_outcome"),
+            "a result"))
+        self.assertIn("--ttl", self.server.value(
+            "SELECT detail FROM postbag_command WHERE name = 'dose'"))
+        self.check_end()
+        self.assertEqual(self.motor(litres), [])
+
 
 class Corners(Case):
     def test_all_else_goes_on_during_a_dose_and_an_order_expires(self):
@@ -208,7 +239,8 @@ class Corners(Case):
             self.publish(
                 self.mqtt, "gw/gw1/cmd/dose", '{"litres": 1}',
                 "-D", "publish", "user-property", "id", "order 1",
-                "-D", "publish", "user-property", "source", source)
+                "-D", "publish", "user-property", "source", source,
+                *DEADLINE)
             rig.wait_for(lambda: self.db.value(
                 "SELECT seen FROM inbox WHERE id = 'order 1'") > seen, "seen")
 
@@ -225,7 +257,8 @@ class Corners(Case):
         self.connect()
         for id_ in odd, 300 * "x":
             self.publish(self.mqtt, "gw/gw1/cmd/dose", '{"litres":100}',
-                         "-D", "publish", "user-property", "id", id_)
+                         "-D", "publish", "user-property", "id", id_,
+                         *DEADLINE)
         self.check_end()
         (first,), (second,), _ = self.server.rows(
             "SELECT command FROM dose_result ORDER BY rowid")
@@ -287,7 +320,8 @@ class Corners(Case):
             self.publish(
                 self.mqtt, "gw/gw1/cmd/dose", json.dumps({"litres": litres}),
                 "-D", "publish", "user-property", "id", f"order {litres}",
-                "-D", "publish", "response-topic", "gw/gw1/res/dose")
+                "-D", "publish", "response-topic", "gw/gw1/res/dose",
+                *DEADLINE)
         self.sent = 2
         self.wait_states("done", "done")
         self.firmware.kill()
@@ -308,7 +342,7 @@ class Corners(Case):
         self.firmware.kill()
         self.release("motor")
         old = self.start(released)
-        self.send("dose", "refused", {"litres": 100})
+        self.send("dose", "refused", {"litres": 100}, 3600)
         rig.wait_for(lambda: self.server.value(
             "SELECT state FROM postbag_command WHERE id = 'refused'")
             == "rejected", "the old firmware's rejection")

@@ -240,7 +240,7 @@ class Fallback(WithUpdate):
         released = self.build(Path(self.folder, "boards/starter/src"))
         self.connect()
         self.use_tables(released, 70)
-        if version == "0.7.0":  # its tables end before migration 2
+        if version in ("0.7.0", "0.10.0"):  # these have no such table
             self.db.run("CREATE TABLE leak_test(id, lost_litres)")
         self.db.run("INSERT INTO leak_test VALUES (1, 7)")
         self.use_tables(self.starter, 71)
@@ -262,6 +262,9 @@ class Fallback(WithUpdate):
 
     def test_fallback_to_the_starter_of_091_and_forward_again(self):
         self.fall_back_and_forward_again("0.9.1")
+
+    def test_fallback_to_the_starter_of_0100_and_forward_again(self):
+        self.fall_back_and_forward_again("0.10.0")
 
     def test_released_starter_runs_on_a_new_database(self):
         shutil.unpack_archive(RELEASED / "0.9.1/starter.tar.gz", self.folder)

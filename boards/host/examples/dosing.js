@@ -6,24 +6,32 @@
 //     waiting -> begun -> done or interrupted -> deleted, with its message
 //     waiting or begun -> not started         -> deleted, with its message
 //
-// Run only one copy, because it takes any begun order for an interrupted one.
+// A commit can block its thread for seconds, and a pump's timer with it.  So the
+// main thread only handles commands, and a worker thread runs the orders.  Both
+// run this file, each with its own `db`.
 "use strict";
 
-const { readFileSync } = require("node:fs");
-const { uptime } = require("node:os");
+const { readFileSync, realpathSync, writeSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
+const { Worker, isMainThread, workerData } = require("node:worker_threads");
+const Database = require("better-sqlite3");
 const postbag = require("postbag");
 
-const { name, db: path } = postbag.readConfig(process.argv[2]);
+const { name, db: path } =
+  isMainThread ? postbag.readConfig(process.argv[2]) : workerData;
 const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8")
   .replace(/[-\n]/g, "").toUpperCase();
-const nowMs = () => Math.round(uptime() * 1000);
+// The time since boot.  A container may show its own in /proc/uptime, and hrtime
+// lacks the time spent in suspend.  Do not run this in a time namespace, which
+// shifts both.
+const nowMs = () => Math.max(Number(process.hrtime.bigint() / 1000000n),
+  Math.round(parseFloat(readFileSync("/proc/uptime", "utf8")) * 1000));
 
 const db = postbag.connect(path);
 db.exec(`CREATE TABLE IF NOT EXISTS dose(
   number INTEGER PRIMARY KEY, command TEXT NOT NULL, litres INTEGER NOT NULL,
   boot TEXT NOT NULL, deadline_ms INTEGER, state TEXT NOT NULL)`);
-const MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 1))";
+const MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 0))";
 // The inbox has the boot in which the command arrived.
 const store = db.prepare(`INSERT INTO dose(command, litres, boot, deadline_ms,
   state) VALUES (?, ?, (SELECT hex(boot) FROM inbox
@@ -40,15 +48,18 @@ const takeResult = db.prepare(`DELETE FROM dose WHERE number =
   (SELECT min(number) FROM dose WHERE state NOT IN ('waiting', 'begun'))
   RETURNING command, litres, state AS result`);
 
-/** @typedef {{litres: number, deadline_ms: number | null}} Order */
+/** @typedef {{litres: number, deadline_ms: number}} Order */
 
 /**
  * A mock of your driver.  Give yours a timeout, and throw if it fails.
+ * Open the device in the worker thread.  Anything that needs the main thread
+ * can be late, even `console`.
  * @param {number} litres
  */
 async function pump(litres) {
-  console.log(`pumping ${litres}`);
+  writeSync(1, `pumping ${litres}\n`);
   await sleep(litres * 10);
+  writeSync(2, "the pump is off\n");
 }
 
 /** @param {postbag.Command} command */
@@ -59,8 +70,10 @@ function handle(command) {
   if (!Number.isInteger(litres) || litres < 1 || litres > 100)
     throw new postbag.Reject("litres must be an integer from 1 to 100");
   const { id, source, expiresInMs } = command;
+  if (!expiresInMs) // it could run after weeks offline
+    throw new postbag.Reject("a dose needs a deadline: use --ttl");
   store.run(typeof id === "string" ? id : id.toString("hex"), litres, source,
-    id, expiresInMs ? nowMs() + expiresInMs : null);
+    id, nowMs() + expiresInMs);
   return "accepted";
 }
 
@@ -82,7 +95,7 @@ function report() {
 /** @param {Order} order */
 async function runOrder({ litres, deadline_ms }) {
   // The commit of "begun" may have taken seconds.
-  if (deadline_ms !== null && deadline_ms <= nowMs())
+  if (deadline_ms <= nowMs())
     return "not started";
   try {
     await pump(litres);
@@ -121,5 +134,26 @@ async function work() {
   }
 }
 
-work();
-new postbag.Inbox(db).on("commands", handle).run();
+/**
+ * A second copy would call the running order interrupted, and begin the next.
+ * The lock writes nothing, and ends with the process.
+ */
+function lockOutOtherCopies() {
+  const lock = new Database(`${realpathSync(path)}-dosing`, { timeout: 1000 });
+  try {
+    lock.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
+  } catch (error) {
+    console.error(`is a copy already running? ${error}`);
+    process.exit(1);
+  }
+  // Without this reference, the garbage collector would close it.
+  process.on("exit", () => lock.close());
+}
+
+if (isMainThread) {
+  lockOutOtherCopies(); // before anything touches the hardware
+  new Worker(module.filename, { workerData: { name, db: path } });
+  new postbag.Inbox(db).on("commands", handle).run();
+} else {
+  work();
+}

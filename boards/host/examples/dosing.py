@@ -6,8 +6,6 @@ Each order is a row of the table `dose`, and each arrow is a commit:
 
     waiting -> begun -> done or interrupted -> deleted, with its message
     waiting or begun -> not started         -> deleted, with its message
-
-Run only one copy, because it takes any begun order for an interrupted one.
 """
 import logging
 import sqlite3
@@ -26,7 +24,7 @@ BOOT = uuid.UUID(
 STORE = """INSERT INTO dose(command, litres, boot, deadline_ms, state)
     VALUES (?, ?, (SELECT hex(boot) FROM inbox
     WHERE consumer = 'commands' AND source = ? AND id = ?), ?, 'waiting')"""
-MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 1))"
+MAY_START = "(boot = :boot AND ifnull(deadline_ms > :now_ms, 0))"
 # :result is NULL after a restart, when nobody knows how far the order got.
 FINISH = f"""UPDATE dose SET state =
     iif(state = 'begun', ifnull(:result, 'interrupted'), 'not started')
@@ -43,10 +41,28 @@ def pump(litres: int) -> None:
     """A mock of your driver. Give yours a timeout, and raise if it fails."""
     print(f"pumping {litres}", flush=True)
     time.sleep(litres / 100)
+    print("the pump is off", file=sys.stderr)
 
 
 def now_ms() -> int:
-    return int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000)
+    """The host's time since boot, also in a container's time namespace."""
+    try:
+        words = Path("/proc/self/timens_offsets").read_text().split()
+        offset_s = int(words[4]) + int(words[5]) / 1e9
+    except (OSError, IndexError):  # a kernel without time namespaces
+        offset_s = 0
+    return int((time.clock_gettime(time.CLOCK_BOOTTIME) - offset_s) * 1000)
+
+
+def lock_out_other_copies() -> sqlite3.Connection:
+    """A second copy would call the running order interrupted, and begin the
+    next. The lock writes nothing, and ends with the connection or process."""
+    db = sqlite3.connect(f"{Path(PATH).resolve()}-dosing", timeout=1)
+    try:
+        db.executescript("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE")
+    except sqlite3.OperationalError as error:
+        sys.exit(f"is a copy already running? {error}")
+    return db
 
 
 def handle(command: postbag.Command) -> object:
@@ -57,12 +73,13 @@ def handle(command: postbag.Command) -> object:
             pass
         case _:
             raise postbag.Reject("litres must be an integer from 1 to 100")
-    left_ms = command.expires_in_ms
+    if not command.expires_in_ms:  # it could run after weeks offline
+        raise postbag.Reject("a dose needs a deadline: use --ttl")
     handler_db.execute(
         STORE,
         (command.id if isinstance(command.id, str) else command.id.hex(),
          litres, command.source, command.id,
-         now_ms() + left_ms if left_ms else None))
+         now_ms() + command.expires_in_ms))
     return "accepted"
 
 
@@ -81,9 +98,9 @@ def report(db: sqlite3.Connection) -> None:
         pass
 
 
-def run_order(litres: int, deadline_ms: int | None) -> str:
+def run_order(litres: int, deadline_ms: int) -> str:
     # The commit of "begun" may have taken seconds.
-    if deadline_ms is not None and deadline_ms <= now_ms():
+    if deadline_ms <= now_ms():
         return "not started"
     try:
         pump(litres)
@@ -126,6 +143,7 @@ def work_or_stop() -> None:
         stop.set()
 
 
+lock = lock_out_other_copies()  # before anything touches the hardware
 handler_db = postbag.connect(PATH)
 handler_db.execute("""CREATE TABLE IF NOT EXISTS dose(
     number INTEGER PRIMARY KEY, command TEXT NOT NULL, litres INTEGER NOT NULL,

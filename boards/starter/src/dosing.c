@@ -50,11 +50,13 @@ static int64_t now_ms(void)
 enum postbag_outcome dosing_handle(struct postbag_writer *w,
     const struct postbag_command *cmd, const char *arguments)
 {
-    int64_t deadline_ms =
-        cmd->expires_in_ms ? now_ms() + (int64_t)cmd->expires_in_ms : INT64_MAX;
+    int64_t deadline_ms = now_ms() + (int64_t)cmd->expires_in_ms;
     const struct db_value *values = DB_VALUES(
         DB_TEXT(arguments), DB_NUMBER(cmd->arrival), DB_NUMBER(deadline_ms));
 
+    /* Without a deadline, a dose could run after weeks offline. */
+    if (cmd->expires_in_ms == 0)
+        return postbag_reject(cmd, "a dose needs a deadline: use --ttl");
     if (db_run(w, store_sql, values, NULL))
         return POSTBAG_RETRY;
     if (sqlite3_changes(postbag_writer_db(w)) == 0)

@@ -9,7 +9,7 @@
 #include "commands.h"
 #include "schema.h"
 
-enum { ID_SIZE = 24 };
+enum { ID_SIZE = 24, HOUR_MS = 3600000 };
 
 static int execute(void *db, const char *sql)
 {
@@ -89,6 +89,7 @@ enum postbag_outcome command(
         .arrival = arrival,
         .id = id,
         .id_len = strlen(id),
+        .expires_in_ms = HOUR_MS,
         .name = name,
         .payload = payload,
         .payload_len = strlen(payload),

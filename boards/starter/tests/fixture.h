@@ -25,7 +25,8 @@ const char *query(struct postbag_writer *w, const char *sql);
 const char *last_message(struct postbag_writer *w);
 
 /* Handles a command as Postbag does: it commits only after POSTBAG_DONE.  The reply
- * goes to gw/gw1/res/test.  A test's commands have the ids 1, 2 and so on. */
+ * goes to gw/gw1/res/test.  A test's commands have the ids 1, 2 and so on, and
+ * expire in an hour. */
 enum postbag_outcome command(
     struct postbag_writer *w, const char *name, const char *payload);
 

@@ -54,6 +54,17 @@ static void bad_amounts_are_rejected(void **state)
     assert_int_equal(run_orders(*state), 0);
 }
 
+static void dose_without_a_deadline_is_rejected(void **state)
+{
+    const struct postbag_command cmd = {
+        .struct_size = sizeof(cmd), .arrival = 1};
+    struct postbag_writer *w = *state;
+
+    command(w, "unknown", "{}"); /* gives the inbox its row 1 */
+    assert_int_equal(dosing_handle(w, &cmd, "{\"litres\":5}"), POSTBAG_REJECT);
+    assert_int_equal(run_orders(w), 0);
+}
+
 static void jammed_or_crashed_dose_is_interrupted(void **state)
 {
     struct postbag_writer *w = *state;
@@ -101,6 +112,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(order_runs_once_and_is_deleted),
         TEST(bad_amounts_are_rejected),
+        TEST(dose_without_a_deadline_is_rejected),
         TEST(jammed_or_crashed_dose_is_interrupted),
         TEST(late_order_does_not_start),
         TEST(results_wait_for_room_in_the_outbox),

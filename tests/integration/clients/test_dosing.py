@@ -5,6 +5,7 @@ No relay runs; the tests store the commands, and read the outbox.
 """
 import json
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -15,6 +16,10 @@ from test_handlers import BOOT, OTHER_BOOT, mono_ms
 
 FULL = ("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
         " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
+# Stands for a card that stalls: the handler's transaction for order 2 hangs.
+STALL = ("CREATE TRIGGER mock_stall AFTER INSERT ON dose WHEN NEW.litres = 2"
+         " BEGIN SELECT count(*) FROM (WITH RECURSIVE n(i) AS (SELECT 1"
+         " UNION ALL SELECT i FROM n) SELECT i FROM n); END")
 
 
 class Dosing:
@@ -35,7 +40,7 @@ class Dosing:
         self.apps[-1].signal(signal.SIGKILL)
         self.apps[-1].popen.wait(rig.WAIT_S)
 
-    def order(self, litres, expires_ms=None, boot=BOOT):
+    def order(self, litres, expires_ms=3600000, boot=BOOT):
         """The amount is also the command's id."""
         self.db.run(
             "INSERT INTO inbox(consumer, id, topic, payload, content_hash,"
@@ -82,6 +87,55 @@ class Dosing:
         self.assertEqual(self.results(2), {1: "not started", 2: "done"})
         self.assertEqual(self.pumped(), [2])
 
+    def test_dose_without_a_deadline_is_rejected(self):
+        self.order(1, expires_ms=None)
+        self.order(2)
+        self.app()
+        self.wait_done(1)
+        self.assertEqual(self.results(1), {2: "done"})
+        self.assertIn("--ttl", self.db.value(
+            "SELECT error FROM inbox WHERE state = 'dead'"))
+
+    def test_second_copy_does_not_start(self):
+        self.order(1)
+        first = self.app()
+        self.results(1)
+        first.pause()
+        link = Path(self.folder, "link.db")
+        link.symlink_to(self.db_path)
+        self.config.write_text(
+            self.config.read_text().replace(self.db_path, str(link)))
+        second = self.app()
+        self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
+        self.assertIn("already running", second.err())
+        first.kill()
+        self.order(2)
+        self.app()
+        self.assertEqual(self.results(2)[2], "done")
+
+    def test_pump_stops_while_a_handler_is_stalled(self):
+        self.order(100)
+        app = self.app()
+        app.wait_out("pumping 100")
+        self.db.run(STALL)
+        self.order(2)
+        app.wait_err("pump is off")
+        self.kill()
+
+    def test_late_order_does_not_start_in_a_new_container(self):
+        self.order(1)
+        self.app()
+        self.results(1)
+        self.kill()
+        self.db.run("INSERT INTO dose VALUES (NULL, '2', 2, ?, ?, 'waiting')",
+                    BOOT.hex().upper(), int(1000 * time.monotonic()))
+        container = self.container()
+        if subprocess.run([*container, "true"], check=False).returncode:
+            self.skipTest("not permitted: a namespace")
+        self.PROGRAM = (*container, *self.PROGRAM)
+        self.app()
+        self.assertEqual(self.results(2)[2], "not started")
+
     def test_idle_copy_does_not_deny_the_dose_of_another(self):
         self.order(1)
         self.app()
@@ -91,7 +145,7 @@ class Dosing:
 
     def test_each_stored_state_gets_its_result_despite_a_full_outbox(self):
         self.db.run(FULL)
-        self.order(1, expires_ms=3600000)
+        self.order(1)
         self.app()
         self.wait_done(1)
         rig.wait_for(lambda: self.count("dose WHERE state = 'done'"), "done")
@@ -100,8 +154,9 @@ class Dosing:
                                self.db.value("SELECT mono_ms FROM inbox")
                                + 3600000, delta=rig.WAIT_S * 1000)
         for litres, boot, deadline_ms, state in (
-                (2, None, None, "begun"), (3, "earlier", None, "waiting"),
-                (4, None, 1, "waiting"), (5, None, None, "waiting")):
+                (2, None, 2**62, "begun"), (3, "earlier", 2**62, "waiting"),
+                (4, None, 1, "waiting"), (5, None, 2**62, "waiting"),
+                (6, None, None, "waiting")):
             self.db.run(
                 "INSERT INTO dose SELECT NULL, ?, ?, ifnull(?, boot), ?, ?"
                 " FROM dose WHERE litres = 1",
@@ -110,18 +165,25 @@ class Dosing:
         rig.wait_for(lambda: self.count("dose WHERE state = 'done'") == 2,
                      "the last order is done")
         self.db.run("DROP TRIGGER mock_limit")
-        self.assertEqual(self.results(5), {
+        self.assertEqual(self.results(6), {
             1: "done", 2: "interrupted", 3: "not started", 4: "not started",
-            5: "done"})
+            5: "done", 6: "not started"})
         self.assertEqual(self.pumped(), [1, 5])
 
 
 class Python(Dosing, languages.Python, languages.Case):
-    pass
+    def container(self):
+        """Its CLOCK_BOOTTIME begins near zero."""
+        return "unshare", "--time", f"--boottime=-{mono_ms() // 1000}"
 
 
 class Node(Dosing, languages.Node, languages.Case):
-    pass
+    def container(self):
+        """Its /proc/uptime is a mock of the one that lxcfs provides."""
+        uptime = Path(self.folder, "uptime")
+        uptime.write_text("1.00 1.00\n")
+        return ("unshare", "--mount", "sh", "-c",
+                'mount --bind "$0" /proc/uptime && exec "$@"', uptime)
 
 
 if __name__ == "__main__":
