@@ -84,7 +84,7 @@ class Production(harness.CliTest):
 
     def send(self):
         self.reader.run("venv/bin/postbag-backend send gw1 dose"
-                        """ -m '{"litres":1}'""")
+                        """ -m '{"litres":1}' --ttl 1h""")
 
     def test_each_reading_alarm_and_command_has_one_effect(self):
         self.follow()
