@@ -218,10 +218,10 @@ tests:
       - eval_time: 60m
         alertname: PostbagGatewaysUnlisted
         exp_alerts:
-          - exp_labels: {job: bad, severity: critical}
+          - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: More gateways are away than --limit lets the metrics name
-          - exp_labels: {job: none, severity: critical}
+          - exp_labels: {job: none, severity: warning}
             exp_annotations:
               summary: More gateways are away than --limit lets the metrics name
 
@@ -310,3 +310,49 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: A gateway is in contact, but sends no messages
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_backend_workers{job="bad",instance="a",consumer="",state="running"}'
+        values: 1x60
+      - series: 'postbag_backend_fleet_away{job="bad",instance="a"}'
+        values: 6000x60
+      - series: 'postbag_backend_fleet_gateways{job="bad",instance="a"}'
+        values: 50000x60
+      - series: 'postbag_backend_workers{job="good",instance="a",consumer="",state="running"}'
+        values: 1x60
+      - series: 'postbag_backend_fleet_away{job="good",instance="a"}'
+        values: 2500x60
+      - series: 'postbag_backend_fleet_gateways{job="good",instance="a"}'
+        values: 50000x60
+      - series: 'postbag_backend_workers{job="small",instance="a",consumer="",state="running"}'
+        values: 1x60
+      - series: 'postbag_backend_fleet_away{job="small",instance="a"}'
+        values: 2x60
+      - series: 'postbag_backend_fleet_gateways{job="small",instance="a"}'
+        values: 3x60
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: PostbagFleetAway
+        exp_alerts:
+          - exp_labels: {job: bad, severity: critical}
+            exp_annotations:
+              summary: A large part of the fleet is away
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_backend_losing{job="j",instance="a",gateway="bad"}'
+        values: 1x60
+      - series: 'postbag_backend_losing{job="j",instance="b",gateway="bad"}'
+        values: 1x60
+      - series: 'postbag_backend_losing{job="j",instance="a",gateway="good"}'
+        values: 0x60
+      - series: 'postbag_backend_fleet_losing{job="j",instance="a"}'
+        values: 1x60
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: PostbagGatewayLosing
+        exp_alerts:
+          - exp_labels: {job: j, gateway: bad, severity: warning}
+            exp_annotations:
+              summary: A gateway has lost messages, or its messages are dead or refused

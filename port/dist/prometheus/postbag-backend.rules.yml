@@ -2,6 +2,7 @@
 # Rules for the metrics of `postbag-backend run --listen`.  Scrape every worker
 # in a job named postbag-backend.  See docs/backend/operations.md.
 # docs/troubleshooting.md has the cause and the remedy of each problem.
+# If your gateways are often away, change the three lines marked "often away".
 groups:
   - name: postbag-backend
     rules:
@@ -59,8 +60,12 @@ groups:
         annotations:
           summary: Some messages could not be applied
 
+      # PostbagGatewayDark covers a gateway that is away.  Workers of 0.10.0 and older
+      # have only the second metric.
       - alert: PostbagBackendCommandTooOld
-        expr: max without (instance) (postbag_backend_oldest_command_age_seconds) > 3600
+        expr: >-
+          max without (instance) (postbag_backend_oldest_online_command_age_seconds
+          or postbag_backend_oldest_command_age_seconds) > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -94,7 +99,7 @@ groups:
         expr: >-
           max without (instance) (postbag_backend_online) == 0
           and on (job) postbag_backend_workers{state="running"} > 0
-        for: 15m
+        for: 15m  # often away: exceed the longest usual absence, such as with 14h
         labels: {severity: warning}
         annotations:
           summary: The gateway has been away for 15 minutes
@@ -105,10 +110,30 @@ groups:
           > (count without (gateway) (postbag_backend_online == 0)
           or 0 * postbag_backend_fleet_away))
           and on (job) postbag_backend_workers{state="running"} > 0
+        for: 15m  # often away: as for PostbagGatewayDark
+        labels: {severity: warning}
+        annotations:
+          summary: More gateways are away than --limit lets the metrics name
+
+      - alert: PostbagFleetAway
+        expr: |
+          max without (instance) (postbag_backend_fleet_away > 1000
+          > 0.1 * postbag_backend_fleet_gateways)  # often away: exceed the usual share
+          and on (job) postbag_backend_workers{state="running"} > 0
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: More gateways are away than --limit lets the metrics name
+          summary: A large part of the fleet is away
+
+      # If --limit lets the metrics name no such gateway, the total alerts.
+      - alert: PostbagGatewayLosing
+        expr: >-
+          max without (instance) (postbag_backend_losing) == 1
+          or on (job) max without (instance) (postbag_backend_fleet_losing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A gateway has lost messages, or its messages are dead or refused
 
       # PostbagGatewayDark covers a gateway that is away.
       - alert: PostbagGatewaySettingsDiffer

@@ -75,10 +75,11 @@ class Contents:
     def test_page_shows_totals_and_can_sort_filter_and_search_gateways(self):
         self.assertIn("No gateway has sent anything", self.text("/"))
         scene.ordinary(self.db)
-        self.assertIn("6 Gateways 1 Critical 3 Warning 1 Away 18,528 Backlog"
-                      " 2 Commands waiting 3 Dead letters", self.text("/"))
+        self.assertIn("6 Gateways 1 Critical 3 Warning 1 Losing messages"
+                      " 1 Away 18,528 Backlog 2 Commands waiting"
+                      " 3 Dead letters", self.text("/"))
         self.assertEqual(self.names("/"), [
-            "pump-0412", "meter-2210", "pump-0077", "tank-0031", "meter-1984",
+            "pump-0412", "pump-0077", "meter-2210", "tank-0031", "meter-1984",
             "meter-2305"])
         for query, names in (
                 ("show=away", ["meter-2210"]), ("q=+TANK", ["tank-0031"]),

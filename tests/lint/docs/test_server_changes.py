@@ -173,6 +173,7 @@ class ServerOfRelease091(Case):
 
 class StoppedWorker(Case):
     """After a reload, mosquitto drops the messages for an absent client."""
+    # This fails if it tries a reload, since the machines lack /bin/kill.
     ROTATE = "logrotate --force /etc/logrotate.d/mosquitto"
 
     def install(self):

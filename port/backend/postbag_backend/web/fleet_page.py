@@ -21,6 +21,8 @@ TILES = {
     ALL: ("Gateways", "", "Gateways"),
     "critical": ("Critical", "critical", "Critical gateways"),
     "warning": ("Warning", "warning", "Gateways with a warning"),
+    "losing": ("Losing messages", "warning",
+               "Gateways with lost, dead or refused messages"),
     "away": ("Away", "warning", "Gateways that are away"),
     "backlog": ("Backlog", "", "Gateways with a backlog"),
     "waiting_commands": ("Commands waiting", "",
@@ -31,7 +33,7 @@ TILES = {
                         "Gateways whose settings differ"),
     "certificates_expiring": ("Certificates expiring", "warning",
                               "Gateways whose certificate expires")}
-HIDDEN_IF_ZERO = ("settings_differ", "certificates_expiring")
+HIDDEN_IF_ZERO = ("losing", "settings_differ", "certificates_expiring")
 WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
            "Heartbeat", "Reason:wide")
 PUSH = ("Host", "State:state", "Waiting", "Oldest", "Heartbeat", "Reason:wide")

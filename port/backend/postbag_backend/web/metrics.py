@@ -19,6 +19,7 @@ ESCAPES = {ord("\\"): r"\\", ord('"'): r"\"", ord("\n"): r"\n"}
 GATEWAY = {
     "severity": "0 is OK, 1 a warning, 2 critical.",
     "online": "1 unless the gateway is away.",
+    "losing": "1 if the gateway reports lost, dead or refused messages.",
     "last_contact_timestamp_seconds": "When the gateway was last heard.",
     "last_message_timestamp_seconds": "When its last new message arrived.",
     "backlog": "Pending messages in the last health report.",
@@ -29,6 +30,7 @@ FLEET = {
     "gateways": "All gateways.",
     "critical": "Gateways with a critical problem.",
     "warning": "Gateways with only warnings.",
+    "losing": "Gateways that report lost, dead or refused messages.",
     "away": "Gateways that are away.",
     "backlog": "Pending messages in all last health reports.",
     "waiting_commands": GATEWAY["waiting_commands"],
@@ -115,8 +117,11 @@ def _back_end(db: Database) -> Iterable[str]:
     states = Counter((each["consumer"], each["state"]) for each in workers)
     with db.transaction(write=False):
         # Settings wait for an absent gateway by design.
-        (age_ms,), = db.run(
-            "SELECT {now} - min(created_ms) FROM postbag_command"
+        (age_ms, online_age_ms), = db.run(
+            "SELECT {now} - min(created_ms),"
+            " {now} - min(created_ms) FILTER (WHERE online)"
+            " FROM postbag_command LEFT JOIN postbag_presence AS g"
+            " ON g.name = gateway"
             " WHERE state = 'waiting' AND coalesce(key, '') <> ?", COMMAND_KEY)
         lost = db.has_table("postbag_gap") and db.run(
             "SELECT count(*) FROM postbag_gap WHERE lost")[0][0]
@@ -131,6 +136,9 @@ def _back_end(db: Database) -> Iterable[str]:
               " lack.", may_lack),
         gauge("oldest_command_age_seconds", "The age of the oldest waiting"
               " command, or 0.", max(age_ms or 0, 0) / 1000),
+        gauge("oldest_online_command_age_seconds", "The age of the oldest"
+              " waiting command whose gateway is not away, or 0.",
+              max(online_age_ms or 0, 0) / 1000),
         gauge("foreign_answers", "1 if another back end answers receipt"
               " questions.", has_rival),
         _metric("workers", "Each consumer's workers, by state.", (

@@ -162,8 +162,9 @@ PROBLEMS = {
         "Move the database to flash on the gateway."),
     "receipts_expired": (
         "Some messages expired before their receipt came.",
-        "They may be lost. Check `postbag-backend status --workers`, or"
-        " raise their TTL in the firmware."),
+        "Nothing is needed for a day after a resend. Otherwise they may be"
+        " lost: check `postbag-backend status --workers`, or raise their TTL"
+        " in the firmware."),
     "receipts_unanswered": (
         "Its questions for receipts get no answer.",
         "Check `postbag-backend status --workers`, and that the broker's"

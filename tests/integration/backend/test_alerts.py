@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: MIT
+"""Tests which events alert, and which gateways come first. promtool applies
+the rules to the metrics of a real database."""
+import json
+import re
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+import backend
+import crowd
+import git_history
+import rig
+import scene
+import test_page
+from postbag_backend import report
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.web import metrics
+from samples import health
+
+RULES = "postbag-backend.rules.yml"
+DIST = backend.ROOT / "port/dist/prometheus"
+HOUR_MS = 3600000
+LOSSES = ("limit_drops", "dead", "refused", "recreated", "replies_dropped",
+          "receipts_expired")
+DARK, LOSING = "PostbagGatewayDark", "PostbagGatewayLosing"
+
+
+class Case(test_page.Case):
+    def setUp(self):
+        super().setUp()
+        self.sql("INSERT INTO postbag_consumer(name) VALUES ('default')")
+        self.sql("INSERT INTO postbag_worker(id, consumer, host, version,"
+                 " started_ms, heartbeat_ms)"
+                 " VALUES ('w', 'default', '', '', 1, {now} + 600000)")
+
+    def report(self, gateway, *problems):
+        scene.receive(self.db, health(
+            gateway=gateway, problems=dict.fromkeys(problems, "WARNING")))
+
+    def add_fleet(self, size, away):
+        crowd.add(self.db, size)
+        self.sql("DELETE FROM postbag_dead")
+        self.switch_off(away)
+
+    def switch_off(self, count):
+        self.sql("UPDATE postbag_gateway SET contact_ms = {now},"
+                 " offline_ms = CASE WHEN number <= ? THEN 1 END", count)
+
+    def assert_alerts(self, *expected, limit=1000, root=DIST):
+        """Each alert is a name, a severity and perhaps a gateway. Only the
+        alerts of losses keep their gateway."""
+        if not shutil.which("promtool"):
+            self.skipTest("not installed: promtool")
+        series = [f'{name}{{job="postbag-backend",{labels}}} {value}'
+                  for name, labels, value in re.findall(
+                      r"(?m)^(\w+)\{?(.*?)\}? (\S+)$",
+                      metrics.of_database(self.db, limit) + "up 1\n")]
+        test = {"interval": "4m", "input_series": [
+            {"series": name, "values": f"{value}+0x6"}
+            for name, value in (each.rsplit(" ", 1) for each in series)],
+            "promql_expr_test": [{
+                "expr": "group by (alertname, severity, gateway) (ALERTS{"
+                f'alertname="{LOSING}"}}) or group by (alertname, severity)'
+                f' (ALERTS{{alertstate="firing",alertname!="{LOSING}"}})',
+                "eval_time": "20m", "exp_samples": [
+                    {"value": 1, "labels": "{%s}" % ",".join(
+                        f'{label}="{value}"' for label, value in zip(
+                            ("alertname", "severity", "gateway"), each))}
+                    for each in expected]}]}
+        with tempfile.NamedTemporaryFile("w") as file:
+            json.dump({"rule_files": [str(root / RULES)], "tests": [test],
+                       "evaluation_interval": "4m"}, file)
+            file.flush()
+            done = subprocess.run(["promtool", "test", "rules", file.name],
+                                  text=True, capture_output=True)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def released_rules(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        git_history.extract("0.10.0", folder, "port/dist/prometheus")
+        return folder
+
+
+class Alerts:
+    def test_loss_comes_before_absence_and_alerts_with_its_name(self):
+        self.add_fleet(200, away=60)
+        for problem in *LOSSES, "sessions_lost", "database_changes":
+            self.report(problem, problem)
+        self.report("similar", "undead", "limit-drops", "filters_refused")
+        self.assertCountEqual(self.names("/")[:6], LOSSES)
+        self.assertCountEqual(self.names("/?show=losing"), LOSSES)
+        self.assertCountEqual(
+            [(each["gateway"], each["severity"])
+             for each in report.fleet(self.db, 6)],
+            [(problem, 1) for problem in LOSSES])
+        self.assert_alerts((DARK, "warning"),
+                           *((LOSING, "warning", each) for each in LOSSES))
+
+    def test_loss_alerts_although_critical_gateways_fill_the_limit(self):
+        scene.receive(self.db, health(problems={"stalled": "CRITICAL"}))
+        self.report("b", "limit_drops")
+        self.assertEqual(self.names("/"), ["a", "b"])
+        self.assert_alerts(("PostbagGatewayCritical", "critical"),
+                           (LOSING, "warning"), limit=1)
+
+    def test_expiry_after_a_resend_warns_without_an_alert(self):
+        for name, state, sends, hours in (
+                ("resent", "answered", 1, 23), ("unanswered", "waiting", 1, 1),
+                ("drops", "answered", 1, 1), ("earlier", "answered", 1, 26),
+                ("rejected", "rejected", 1, 1), ("unsent", "expired", 0, 1)):
+            self.report(name, "receipts_expired",
+                        *["limit_drops"] * (name == "drops"))
+            self.sql("INSERT INTO postbag_request(id, gateway, name, payload,"
+                     " state, sends, first_sent_ms) VALUES (?, ?, 'resend', ?,"
+                     " ?, ?, {now} - ?)", name, name, b"{}", state, sends,
+                     hours * HOUR_MS)
+        alerts = [(LOSING, "warning", name)
+                  for name in ("drops", "earlier", "rejected", "unsent")]
+        self.assertEqual(len(self.names("/?show=warning")), 6)
+        self.assert_alerts(*alerts)
+        # Days pass without a new report, as if the gateways had left.
+        for table, time in ("request", "first_sent_ms"), ("report",
+                                                          "reported_ms"):
+            self.sql(f"UPDATE postbag_{table} SET {time} = {time} - ?",
+                     72 * HOUR_MS)
+        self.assert_alerts(*alerts)
+        self.report("resent", "receipts_expired")
+        self.assert_alerts(*alerts, (LOSING, "warning", "resent"))
+
+    def test_old_command_alerts_only_if_its_gateway_is_online(self):
+        too_old = "PostbagBackendCommandTooOld", "warning"
+        self.report("a")
+        self.report("b")
+        scene.command(self.db, "a", "dose", minutes=600)
+        scene.command(self.db, "b", "dose", minutes=1)
+        self.assert_alerts(too_old)
+        self.switch_off(1)
+        self.assert_alerts((DARK, "warning"))
+        self.assert_alerts((DARK, "warning"), too_old,
+                           root=self.released_rules())
+
+
+class Sqlite(test_page.OnSqlite, Alerts, Case):
+    def test_night_is_not_critical_but_a_large_outage_is(self):
+        unlisted = "PostbagGatewaysUnlisted"
+        self.add_fleet(50000, away=2500)
+        self.assert_alerts((DARK, "warning"), (unlisted, "warning"), limit=9)
+        self.assert_alerts((DARK, "warning"), (unlisted, "critical"), limit=9,
+                           root=self.released_rules())
+        self.switch_off(6000)
+        self.assert_alerts((DARK, "warning"), (unlisted, "warning"),
+                           ("PostbagFleetAway", "critical"), limit=9)
+
+
+class Postgresql(test_page.OnPostgresql, Alerts, Case):
+    def test_role_that_cannot_read_the_requests_sees_every_loss(self):
+        self.report("a", "receipts_expired")
+        backend.postgresql().sql(
+            "CREATE ROLE viewer LOGIN; GRANT USAGE ON SCHEMA public TO viewer;"
+            " GRANT SELECT ON ALL TABLES IN SCHEMA public TO viewer;"
+            " REVOKE SELECT ON postbag_request FROM viewer")
+        db = open_database(f"{self.place}&user=viewer", False)
+        self.addCleanup(db.close)
+        self.assertIn('losing{gateway="a"} 1', metrics.of_database(db, 9))
+
+
+if __name__ == "__main__":
+    rig.main()
