@@ -135,8 +135,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_on(struct postbag_app *app,
  * @param timeout_ms  longest wait for the backlog
  * @return as postbag_drain(); ESTATE (a transaction was not committed)
  * @note Call it on the thread that opened `app`.  After timeout_ms, it may wait
- *       up to another second for PUBACKs, and 5 s for the write lock.  It also
- *       waits until a running handler returns.
+ *       up to another second for PUBACKs and live values, and 5 s for the write
+ *       lock.  It also waits until a running handler returns.
  */
 POSTBAG_API int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms);
 

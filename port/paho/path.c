@@ -306,6 +306,10 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);
     struct sample s;
+    /* QoS 0 messages also wait in Paho's queue.  Trust the ring only briefly, because
+     * Paho can omit the last callback. */
+    int is_queued = t->qos0.oldest != t->qos0.next &&
+                    postbag__paho_now_ms() - t->qos0.sent_ms < STALL_MS;
     postbag__paho_resolver_lock(t->resolver);
     take_sample(t, &s);
     postbag__paho_resolver_unlock(t->resolver);
@@ -313,7 +317,7 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
         return 0;
     *taken = s.tcp.tcpi_bytes_acked + s.tcp.tcpi_sacked;
     if (!is_downloading(t, &s))
-        return s.waiting > 0;
+        return s.waiting > 0 || is_queued;
     *taken += (uint64_t)s.incoming;
     return 1;
 }

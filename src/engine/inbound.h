@@ -14,6 +14,7 @@
 #include "engine/connection.h"
 #include "engine/live.h"
 #include "engine/redelivery.h"
+#include "engine/values.h"
 #include "inbox/polling.h"
 #include "inbox/qos0_queue.h"
 #include "inbox/reply_queue.h"
@@ -46,6 +47,7 @@ struct inbound {
     const struct engine_context *ctx;
     struct connection *connection;
     const struct consumers *consumers;
+    struct values *values; /* is told the topic of each command */
     struct session session;
     struct polling polling;
     struct redelivery redelivery;

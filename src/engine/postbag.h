@@ -36,7 +36,8 @@ struct postbag {
      * reads it from other threads. */
     atomic_int is_owner;
     atomic_int stop;
-    int64_t stop_us; /* a stop waits for PUBACKs until this time */
+    int64_t stop_us;        /* a stop waits for PUBACKs until this time */
+    int64_t values_stop_us; /* when a stop gives up on the live values */
     struct postbag_config config;
     struct engine engine;
 };

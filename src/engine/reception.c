@@ -88,6 +88,7 @@ static int receive(
         renamed.topic = topic;
         f = &renamed;
     }
+    postbag__values_note_command(in->values, f->topic);
     /* Despite its name, postbag__qos0_accept takes commands of every QoS.  It first
      * stores the QoS 0 commands that wait in memory, so that commands stay in
      * order. */

@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "base/abi.h"
+#include "base/hash.h"
 #include "base/lesser.h"
 #include "mqtt/profile.h"
 #include "outbox/message.h"
@@ -43,12 +44,13 @@ static int check_message(
     if (err != POSTBAG_OK)
         return err;
     if (m->id || m->key || m->key_version || m->type || m->headers || m->dest ||
-        m->coalesce || m->ttl_ms || m->priority || m->retain)
+        m->coalesce || m->ttl_ms || m->priority)
         return POSTBAG_EINVAL;
     if (m->payload_len > POSTBAG_LIVE_MAX)
         return POSTBAG_ETOOBIG;
     return postbag__profile_check(v->sender->ctx.profile,
-        &(struct profile_subject){.topic = m->topic}, NULL);
+        &(struct profile_subject){.topic = m->topic, .retain = m->retain},
+        NULL);
 }
 
 static int check_transport(struct values *v)
@@ -80,6 +82,7 @@ int postbag__values_add(struct values *v, const struct postbag_message *from)
         .payload = m.payload,
         .payload_len = m.payload_len,
         .content_type = m.content_type,
+        .retain = m.retain != 0,
         .is_text = m.is_text != 0};
 
     err = v->refusal;
@@ -123,7 +126,7 @@ static int has_room(struct values *v, uint32_t bytes, int64_t now_us)
     if (v->in_flight == 0 || v->in_flight + bytes <= limit)
         return 1;
     /* A transport needs a moment to pass a send on to its socket. */
-    if (now_us < v->poll_us ||
+    if (now_us < v->sent_us + v->gap_us ||
         postbag__transfer_is_pending(f->ctx->link, &taken))
         return 0;
     v->in_flight = v->ahead.bytes = 0;
@@ -146,19 +149,21 @@ static int send_first(
     struct flow *f = &v->sender->flow;
     const struct link *l = f->ctx->link;
     uint32_t packet = (uint32_t)postbag__frame_size(frame);
+    uint32_t hash = hash_short(frame->topic);
     int err = POSTBAG_EINVAL;
 
     assert(!postbag__in_transaction(f->ctx->db));
     if (now_us < v->next_us || !postbag__flow_admits_value(f, now_us) ||
         !has_room(v, packet + HEADER_BYTES, now_us))
         return 0;
+    v->sent_topics[hash % ECHO_SLOTS] = hash;
     if (l->info.max_packet == 0 || packet <= l->info.max_packet)
         err = l->transport->ops->send_qos0(l->transport, frame);
     if (err == POSTBAG_EINVAL) {
         if (postbag__log_allow(&v->rejections, now_us, LOG_US))
             postbag__log(l->log, POSTBAG_LOG_WARNING, err,
                 "dropped a live value on %.120s: it is too large for the"
-                " broker, or MQTT cannot carry it",
+                " broker, MQTT cannot carry it, or the broker takes no RETAIN",
                 frame->topic);
         drop_first(v);
         return 1;
@@ -166,20 +171,20 @@ static int send_first(
     if (err != POSTBAG_OK)
         return 0;
     v->in_flight += packet + HEADER_BYTES;
-    v->poll_us = now_us + POLL_US;
+    v->sent_us = now_us;
     v->next_us = postbag__flow_sent_value(f, packet, now_us);
     postbag__value_pause_note(&v->pause, frame->topic, f->values_doubt_us);
     postbag__value_queue_remove(&v->queue);
     return 1;
 }
 
-static int refusal_now(const struct values *v, int is_stopping, int64_t now_us)
+static int refusal_now(const struct values *v, int64_t now_us)
 {
     const struct sender *s = v->sender;
 
     if (s->ctx.lease->is_standby)
         return POSTBAG_EFENCED;
-    if (is_stopping || !postbag__link_may_send(s->ctx.link))
+    if (!postbag__link_may_send(s->ctx.link))
         return POSTBAG_ELINK;
     if (s->pauses.may_be_paused || now_us < v->pause.end_us)
         return POSTBAG_EAGAIN;
@@ -190,7 +195,7 @@ void postbag__values_step(struct values *v, int is_stopping)
 {
     /* Read the clock again, because the step may have waited for the disk. */
     int64_t now_us = sender_now_us(&v->sender->ctx);
-    int refusal = refusal_now(v, is_stopping, now_us);
+    int refusal = refusal_now(v, now_us);
     const struct queued_value *first;
 
     v->due_us = now_us < v->pause.end_us ? v->pause.end_us : INT64_MAX;
@@ -198,26 +203,66 @@ void postbag__values_step(struct values *v, int is_stopping)
         postbag__values_refuse(v, refusal);
         return;
     }
-    v->refusal = POSTBAG_OK;
+    v->refusal = is_stopping ? POSTBAG_ELINK : POSTBAG_OK;
     follow_pubacks(v);
     while ((first = postbag__value_queue_first(&v->queue)) != NULL) {
-        if (now_us - first->added_us > STALE_US) {
+        /* A retained value is a state, which stays true until the next one. */
+        int64_t stale_us =
+            first->frame.retain ? INT64_MAX : first->added_us + STALE_US;
+
+        if (now_us > stale_us) {
             drop_first(v);
         } else if (!send_first(v, &first->frame, now_us)) {
-            v->due_us = greater(now_us + POLL_US,
-                lesser(v->next_us, first->added_us + STALE_US));
+            int64_t gap_us =
+                now_us < v->sent_us + POLL_US ? v->gap_us : POLL_US;
+
+            v->due_us = greater(now_us + gap_us, lesser(v->next_us, stale_us));
             break;
         }
     }
     follow_pubacks(v);
 }
 
+int postbag__values_are_leaving(const struct values *v)
+{
+    struct link *l = v->sender->ctx.link;
+    int64_t now_us = sender_now_us(&v->sender->ctx);
+    int64_t age_us = v->in_flight == 0 ? INT64_MAX : now_us - v->sent_us;
+    uint64_t taken = 0;
+
+    if ((v->queue.bytes == 0 && age_us > STALE_US) ||
+        !postbag__link_is_alive(l, now_us))
+        return 0;
+    return v->queue.bytes > 0 || age_us < POLL_US ||
+           postbag__transfer_is_pending(l, &taken);
+}
+
+void postbag__values_note_command(struct values *v, const char *topic)
+{
+    uint32_t hash = hash_short(topic);
+
+    if (v->sent_topics[hash % ECHO_SLOTS] == hash &&
+        !atomic_exchange(&v->has_logged_echo, 1))
+        postbag__log(v->sender->ctx.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "live values on %.120s come back as commands, and each is written"
+            " to flash: narrow the consumer's filter",
+            topic);
+}
+
 /* ---- the connection ---- */
 
 void postbag__values_link_up(struct values *v, int64_t now_us)
 {
+    struct link *l = v->sender->ctx.link;
+
+    /* A LAN empties the socket long before POLL_US, so look four times in each round
+     * trip.  Take that time now, before delayed TCP acknowledgements inflate it. */
+    postbag__link_inspect(l, now_us);
+    v->gap_us = l->path.round_trip_ms == 0
+                    ? POLL_US
+                    : lesser(l->path.round_trip_ms * INT64_C(250), POLL_US);
     v->in_flight = v->ahead.bytes = 0;
-    postbag__value_pause_link_up(&v->pause, v->sender->ctx.link, now_us);
+    postbag__value_pause_link_up(&v->pause, l, now_us);
 }
 
 int postbag__values_link_down(

@@ -8,7 +8,8 @@
  * value is known to have left when the transport has nothing more to transfer, or
  * when the broker has answered a stored message that was sent after it.
  *
- * Any thread may call postbag__values_add.  The rest runs on the engine's thread.
+ * Any thread may call postbag__values_add and postbag__values_note_command.  The rest
+ * runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_VALUES_H
 #define POSTBAG_SRC_VALUES_H
@@ -17,14 +18,18 @@
 #include "engine/value_queue.h"
 #include "sender/sender.h"
 
+enum { ECHO_SLOTS = 64 };
+
 struct values {
     struct sender *sender;
     struct value_queue queue;
     struct value_pause pause;
     /* The error that a new value gets, or OK if values are taken. */
     atomic_int refusal;
-    atomic_int has_logged_no_qos0;
+    atomic_int has_logged_no_qos0, has_logged_echo;
     struct log_limit rejections;
+    /* The hashes of recently sent topics, each at its remainder. */
+    _Atomic uint32_t sent_topics[ECHO_SLOTS];
 
     /* The bytes of the values that may not have left yet. */
     uint32_t in_flight;
@@ -34,8 +39,10 @@ struct values {
         uint64_t nth;
     } ahead;
     int64_t next_us; /* no value is sent before this time */
-    int64_t poll_us; /* when the transport's progress may be read again */
-    int64_t due_us;  /* when the next step is due */
+    int64_t sent_us; /* when the last value was sent */
+    /* The transport's progress may be read this long after a send. */
+    int64_t gap_us;
+    int64_t due_us; /* when the next step is due */
 };
 
 void postbag__values_init(struct values *v, struct sender *sender);
@@ -44,6 +51,10 @@ POSTBAG_CHECK int postbag__values_add(
     struct values *v, const struct postbag_message *from);
 /* Sends or drops the waiting values.  Call it after the stored messages' turn. */
 void postbag__values_step(struct values *v, int is_stopping);
+/* Returns 1 if a stop should wait, because values are still on their way out. */
+int postbag__values_are_leaving(const struct values *v);
+/* Call for each command.  Warns once if a live value has had the same topic. */
+void postbag__values_note_command(struct values *v, const char *topic);
 
 void postbag__values_link_up(struct values *v, int64_t now_us);
 /* Call when the connection has ended.  Returns 1 if a value may be the cause, so

@@ -92,6 +92,13 @@ void postbag__link_inspect(struct link *l, int64_t now_us)
         l->transport->ops->inspect(l->transport, &l->path);
 }
 
+int postbag__link_is_alive(struct link *l, int64_t now_us)
+{
+    postbag__link_inspect(l, now_us);
+    return postbag__link_may_send(l) && !l->path.is_outage &&
+           now_us >= l->hold_us;
+}
+
 static uint32_t quiet_limit_ms(const struct link *l)
 {
     const struct link *other = l->sibling;

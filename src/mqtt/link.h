@@ -187,6 +187,9 @@ void postbag__link_note_network(
 /* Asks the transport for the state of the network path, such as its round-trip
  * time, and stores it in l->path. */
 void postbag__link_inspect(struct link *l, int64_t now_us);
+/* Returns 1 if the link may send, and is not known to be dead.  This reads l->path
+ * again. */
+int postbag__link_is_alive(struct link *l, int64_t now_us);
 /* Returns the time at which postbag__link_step must be called again. */
 int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */

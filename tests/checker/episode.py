@@ -74,9 +74,12 @@ class Episode:
                 self._step(event)
             self._note("the faults end")
             self.world.heal()
+            healed = {relay: len(relay.proxy.values)
+                      for relay in self.world.relays}
             if self._completes() and self._accepts_puts() \
                     and self._completes() and self._keeps_pace():
                 self._judge_end()
+                self._judge_values(healed)
                 self._judge_purge()
         finally:
             self.world.close()
@@ -282,6 +285,14 @@ class Episode:
         if not world.has_small_disk:
             self._audit()
         self._verify()
+
+    def _judge_values(self, healed):
+        """`healed` has each relay's number of values when the faults ended."""
+        for relay, count in healed.items():
+            if "POSTBAG_TEST_VALUES" in relay.environment:
+                self._record(lasting(lambda: model.missing_values(
+                    relay.proxy.values[count:], relay.process.err(),
+                    time.time() - relay.proxy.connected_at), PATIENCE_S))
 
     def _judge_purge(self):
         if not self.plan.outlives_keep_s:

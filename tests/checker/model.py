@@ -9,7 +9,8 @@ They come from the manual. "The consumer" is the back end.
 3. The order per key, coalescing, repeats, size limits and keep_s work as the
    manual states.
 4. When the faults end, all work completes and a put is accepted. While the
-   broker refuses some messages, the others are still delivered.
+   broker refuses some messages, the others are still delivered.  Live values
+   arrive on a healthy link.
 5. `postbag check` warns if messages are lost, or are delayed although the
    settings do not ask for that. It reports OK in a healthy run.
 
@@ -843,6 +844,19 @@ def wrong_values(values):
         if first & 15 or properties or number <= last.get(process, 0):
             yield f"value {number} of process {process}"
         last[process] = number
+
+
+@rule(4, "live values do not arrive on a healthy link")
+def missing_values(values, log, connected_s):
+    """`values` have arrived since the faults ended.  The last three must have
+    no gap, unless the relay's `log` has announced a pause that may still last.
+    The relay last connected `connected_s` seconds ago."""
+    pauses = re.findall(r"live values pause for (\d+) s", log)
+    if pauses and "; next try" in log and connected_s < int(pauses[-1]):
+        return
+    last = [int(payload.split()[1]) for _, _, payload in values[-3:]]
+    if len(last) < 3 or last[2] - last[0] != 2:
+        yield f"the last values are {last}"
 
 
 @rule(4, "an allowed message waits too long for refused ones")

@@ -72,6 +72,17 @@ class Controls(unittest.TestCase):
                     (0x30, [(0x26, ("id", "1"))], b"7 6 ..")):
             self.assertTrue(model.wrong_values([*good, bad]))
 
+    def test_live_values_must_arrive_unless_a_pause_lasts(self):
+        values = [(0x30, [], b"7 %d .." % n) for n in (1, 2, 4, 5, 6)]
+        pause = "live values pause for 10 s"
+        hang_up = "connection lost; next try in 5 ms\n"
+        self.assertFalse(model.missing_values(values, "", 1))
+        self.assertFalse(model.missing_values([], hang_up + pause, 9))
+        self.assertTrue(model.missing_values([], hang_up + pause, 11))
+        self.assertTrue(model.missing_values([], pause, 9))
+        for count in (0, 2, 4):
+            self.assertTrue(model.missing_values(values[:count], "", 1))
+
     def test_delivered_message_must_be_kept_for_keep_s(self):
         self.trail.options = [(0, {**OPTIONS, "keep_s": 5})]
         sent_at = self.send(self.put()).at

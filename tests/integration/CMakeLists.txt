@@ -22,7 +22,7 @@ if(TARGET postbag_cli)
     ${PROJECT_SOURCE_DIR}/src/cli/main.c ${PROJECT_SOURCE_DIR}/src/cli/paho_hooks.c)
   target_link_libraries(test_live_command PRIVATE postbag_cli_parts
     ${CMAKE_DL_LIBS} postbag_build)
-  foreach(call SSL_read postbag_start postbag_close)
+  foreach(call SSL_read postbag_start postbag_stop postbag_close)
     target_link_options(test_live_command PRIVATE LINKER:--wrap=${call})
   endforeach()
 endif()
@@ -174,6 +174,7 @@ set_tests_properties(integration_others integration_rabbitmq
 postbag_label(quick integration_basics integration_commands)
 postbag_label(asan integration_commands integration_limits integration_plain_sql
   integration_takeover)
+postbag_label(slow_asan integration_live_values)
 postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
 postbag_label(prove integration_session_hangups integration_ends

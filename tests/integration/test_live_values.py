@@ -13,10 +13,35 @@ import rig
 
 TOPIC = "live/gw1/power"
 TEN_A_SECOND, FLOOD = 100_000, 1000  # microseconds between two values
+LAST_RETAINED = {"POSTBAG_TEST_RETAIN": "1", "POSTBAG_TEST_LAST_VALUES": "100"}
+CLOSES = 100 if rig.FULL or os.environ.get("POSTBAG_SANITIZE") else 3
+
+
+class ResettingProxy(faultproxy.Proxy):
+    """Resets the connection after `values_left` more values."""
+
+    def __init__(self, port):
+        self.values_left, self.senders = None, set()
+        super().__init__(port)
+
+    def from_client(self, link, first, body):
+        found = re.search(TOPIC.encode() + rb"\0(\d+) ", body)
+        if not found:
+            return
+        self.senders.add(int(found[1]))
+        if self.values_left:
+            self.values_left -= 1
+            if not self.values_left:
+                self.count["resets"] += 1
+                link.close(reset=True)
 
 
 class LiveValues(rig.Case):
     def relay(self, uri, gap_us, **mqtt):
+        self.configure(uri, **mqtt)
+        return self.start(gap_us)
+
+    def configure(self, uri, **mqtt):
         path = os.path.join(self.folder, "gateway.ini")
         self.run_dir = os.path.join(self.folder, "run")
         os.mkdir(self.run_dir)
@@ -30,10 +55,13 @@ class LiveValues(rig.Case):
         ini["mqtt"].update(mqtt)
         with open(path, "w", encoding="utf-8") as file:
             ini.write(file)
+
+    def start(self, gap_us, name="relay", **environment):
         return self.keep(rig.Process(
-            self.folder, "relay",
-            [os.environ["POSTBAG_LIVE_COMMAND"], "relay", "--config", path],
-            {"POSTBAG_TEST_VALUES": f"{gap_us} 20 {TOPIC}"}))
+            self.folder, name,
+            [os.environ["POSTBAG_LIVE_COMMAND"], "relay", "--config",
+             os.path.join(self.folder, "gateway.ini")],
+            {"POSTBAG_TEST_VALUES": f"{gap_us} 20 {TOPIC}", **environment}))
 
     def command(self, *words):
         return subprocess.run(
@@ -78,6 +106,51 @@ class LiveValues(rig.Case):
 
     def test_values_arrive_bare_and_in_order_with_mqtt_3_1_1(self):
         self.check_plain_values(mqtt_version="4")
+
+    def check_last_values(self, **mqtt):
+        broker = self.broker()
+        watcher = self.subscriber(broker, topic="live/#")
+        self.configure(broker.uri(), **mqtt)
+        relay = self.start(TEN_A_SECOND, **LAST_RETAINED)
+        self.await_values(watcher, 1)
+        self.assertEqual(relay.end(), 0)
+        rig.wait_for(lambda: len(watcher.messages()) > 100, "the last values")
+        late = self.subscriber(broker, name="late", topic="live/#")
+        rig.wait_for(lambda: late.payloads()[-1:] == watcher.payloads()[-1:],
+                     "the last value is retained")
+
+    def test_stop_sends_the_last_retained_values_with_mqtt_5(self):
+        self.check_last_values()
+
+    def test_stop_sends_the_last_retained_values_with_mqtt_3_1_1(self):
+        self.check_last_values(mqtt_version="4")
+
+    def test_broker_without_retain_costs_only_the_value(self):
+        broker = self.broker(lines=["retain_available false"])
+        with open(os.path.join(self.folder, "gateway.ini"), "w",
+                  encoding="utf-8") as file:
+            file.write(f"[postbag]\ndb = {self.db_path}\nrun_dir = none\n"
+                       f"[mqtt]\nuri = {broker.uri()}\nclient_id = gw1\n")
+        watcher = self.subscriber(broker)
+        relay = self.start(FLOOD, POSTBAG_TEST_RETAIN="1")
+        relay.wait_err("the broker takes no RETAIN")
+        self.database().put("sale")
+        watcher.wait_payload("sale")
+        self.assertEqual(broker.err().count(" as gw1"), 1)
+
+    def test_stop_during_a_reset(self):
+        """The reset comes among the values that the stop sends."""
+        broker = self.broker()
+        proxy = ResettingProxy(broker.port)
+        self.addCleanup(proxy.close)
+        self.configure(proxy.uri())
+        for number in range(CLOSES):
+            proxy.values_left = None
+            relay = self.start(TEN_A_SECOND, f"relay{number}", **LAST_RETAINED)
+            rig.wait_for(lambda: relay.popen.pid in proxy.senders, "a value")
+            proxy.values_left = self.random.randint(1, 100)
+            self.assertEqual(relay.end(), 0)
+            rig.wait_for(lambda: proxy.count["resets"] > number, "the reset")
 
     def test_values_write_nothing_to_the_database(self):
         broker = self.broker()

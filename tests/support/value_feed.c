@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Makes a test program publish live values from a thread of its own, from
- * postbag_start until postbag_close.  Link it with --wrap for those two calls.  The
- * program must have only one engine at a time.
+ * postbag_start until postbag_close.  Link it with --wrap for those two calls and for
+ * postbag_stop.  The program must have only one engine at a time.
  *
  *   POSTBAG_TEST_VALUES="GAP_US BYTES TOPIC"
+ *   POSTBAG_TEST_RETAIN=1       retains the values
+ *   POSTBAG_TEST_LAST_VALUES=N  publishes N more at once, right before postbag_stop
  *
  * A payload is "PID NUMBER ", padded with dots to BYTES.  The numbers count the calls.
  */
@@ -20,6 +22,7 @@
 #include "postbag/postbag.h"
 
 __typeof__(postbag_start) __wrap_postbag_start, __real_postbag_start;
+__typeof__(postbag_stop) __wrap_postbag_stop, __real_postbag_stop;
 __typeof__(postbag_close) __wrap_postbag_close, __real_postbag_close;
 
 static struct {
@@ -29,7 +32,8 @@ static struct {
     long gap_us;
     size_t bytes;
     const char *topic;
-    unsigned long calls;
+    unsigned retain;
+    atomic_ulong calls;
 } feed;
 
 static void publish_next(void)
@@ -40,7 +44,8 @@ static void publish_next(void)
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = feed.topic,
         .payload = payload,
-        .payload_len = len > feed.bytes ? len : feed.bytes};
+        .payload_len = len > feed.bytes ? len : feed.bytes,
+        .retain = feed.retain};
 
     memset(payload + len, '.', sizeof(payload) - len);
     (void)postbag_publish_live(feed.engine, &m);
@@ -71,12 +76,22 @@ int __wrap_postbag_start(struct postbag *p)
     feed.gap_us = strtol(words, &words, 10);
     feed.bytes = strtoul(words, &words, 10);
     feed.topic = words + 1;
+    feed.retain = getenv("POSTBAG_TEST_RETAIN") != NULL;
     feed.engine = p;
     feed.must_end = 0;
     if (*words != ' ' || feed.bytes > POSTBAG_LIVE_MAX ||
         pthread_create(&feed.thread, NULL, publish_until_the_end, NULL) != 0)
         abort();
     return POSTBAG_OK;
+}
+
+int __wrap_postbag_stop(struct postbag *p, uint32_t grace_ms)
+{
+    const char *count = getenv("POSTBAG_TEST_LAST_VALUES");
+
+    for (long n = count == NULL ? 0 : strtol(count, NULL, 10); n > 0; n--)
+        publish_next();
+    return __real_postbag_stop(p, grace_ms);
 }
 
 void __wrap_postbag_close(struct postbag *p)

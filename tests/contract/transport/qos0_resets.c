@@ -5,7 +5,7 @@
  *
  *   qos0_resets URI CA_FILE CONNECTIONS stored|live|mixed
  *
- * It prints the number of sends with each QoS.  With AddressSanitizer, it also prints
+ * Every other value is retained.  It prints the number of sends with each QoS.  With AddressSanitizer, it also prints
  * by how many bytes the heap has grown.
  */
 #include <stdio.h>
@@ -60,6 +60,7 @@ static void send_until_lost(struct postbag_transport *t, const char *kind)
         int is_large = is_mixed && qos == 1 && sends[1] % 16 == 0;
 
         f.payload_len = is_large ? LARGE_BYTES : BYTES;
+        f.retain = qos == 0 && i % 2 == 0;
         if (qos == 0)
             err = t->ops->send_qos0(t, &f);
         else if (stored - read_count(&recorder.settled) < WINDOW)

@@ -14,6 +14,34 @@ static void flood(struct engine_fixture *d, int ms)
     step_ms(d, ms);
 }
 
+static int publish_retained(struct engine_fixture *d, const char *topic)
+{
+    const struct postbag_message m = {
+        .struct_size = sizeof(m), .topic = topic, .retain = 1};
+
+    return postbag_publish_live(d->p, &m);
+}
+
+/* Makes the mock transport report `path`. */
+static struct postbag_path path;
+
+static void report_path(struct postbag_transport *t, struct postbag_path *out)
+{
+    (void)t;
+    *out = path;
+}
+
+static void come_up_with_trip(struct engine_fixture *d, uint32_t trip_ms)
+{
+    static struct postbag_transport_ops ops;
+
+    path = (struct postbag_path){.round_trip_ms = trip_ms};
+    ops = *d->out->base.ops;
+    ops.inspect = report_path;
+    d->out->base.ops = &ops;
+    come_up(d);
+}
+
 /* ---- the call ---- */
 
 static void expect_next_number(void *ctx, const struct postbag_frame *f)
@@ -74,7 +102,7 @@ CASE(test_bad_arguments_are_refused_and_not_counted)
         {.topic = "t", .key_version = 1}, {.topic = "t", .type = "t"},
         {.topic = "t", .headers = "{}"}, {.topic = "t", .dest = "main"},
         {.topic = "t", .coalesce = "c"}, {.topic = "t", .ttl_ms = 1},
-        {.topic = "t", .priority = 1}, {.topic = "t", .retain = 1}};
+        {.topic = "t", .priority = 1}};
 
     come_up(d);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
@@ -101,6 +129,43 @@ CASE(test_values_obey_the_profile)
     come_up(d);
     assert_int_equal(publish_bytes(d, "a/b/c/d/e/f/g/h/i", 1), POSTBAG_EINVAL);
     assert_ok(publish_bytes(d, "a/b/c/d/e/f/g/h", 1));
+    assert_ok(publish_retained(d, "a"));
+    assert_ok(publish_bytes(d, "$aws/rules/r", 1));
+    assert_int_equal(publish_retained(d, "$aws/rules/r"), POSTBAG_EINVAL);
+}
+
+static void expect_retained(void *ctx, const struct postbag_frame *f)
+{
+    (void)ctx;
+    assert_string_equal(f->topic, "state");
+    assert_int_equal(f->retain, 1);
+}
+
+CASE(test_retained_value_is_not_dropped_for_its_age)
+{
+    come_up(d);
+    d->out->on_value = expect_retained;
+    d->out->qos0_err = POSTBAG_EAGAIN;
+    assert_ok(publish(d));
+    assert_ok(publish_retained(d, "state"));
+    assert_ok(publish(d));
+    step_ms(d, 20000);
+    d->out->qos0_err = POSTBAG_OK;
+    step_ms(d, 10);
+    assert_int_equal(d->out->values, 1);
+    assert_int_equal(dropped(d), 2);
+}
+
+CASE(test_retained_value_does_not_outlast_its_connection)
+{
+    come_up(d);
+    d->out->qos0_err = POSTBAG_EAGAIN;
+    assert_ok(publish_retained(d, "state"));
+    fake_lose(d->out, POSTBAG_ELINK, 0);
+    d->out->qos0_err = POSTBAG_OK;
+    step_ms(d, 60000);
+    assert_int_equal(d->out->values, 0);
+    assert_int_equal(dropped(d), 1);
 }
 
 CASE(test_value_above_the_brokers_limit_is_dropped_and_logged)
@@ -209,11 +274,11 @@ CASE(test_every_value_is_sent_or_counted_when_the_queue_overflows)
 
 static void read_state(const struct engine_fixture *d, char *text, size_t size)
 {
-    char path[300];
+    char name[300];
 
     assert_ok(
-        postbag__live_path(d->t.folder, d->t.path, "main", path, sizeof(path)));
-    FILE *f = fopen(path, "r");
+        postbag__live_path(d->t.folder, d->t.path, "main", name, sizeof(name)));
+    FILE *f = fopen(name, "r");
     assert_non_null(f);
     text[fread(text, 1, size - 1, f)] = '\0';
     (void)fclose(f);
@@ -241,6 +306,136 @@ CASE(test_drops_alone_do_not_rewrite_a_state_file_on_flash)
     assert_has(after, "\nlive_dropped=10 ");
 }
 
+/* ---- echoes ---- */
+
+static void deliver(struct engine_fixture *d, const char *topic)
+{
+    const struct postbag_frame f = {.topic = topic};
+
+    assert_ok(
+        d->in->up->arrived(d->in->up->ctx, d->in->connect.generation, &f));
+    step_ms(d, 1);
+}
+
+CASE(test_live_topic_that_comes_back_as_a_command_is_logged_once)
+{
+    logged[0] = '\0';
+    d->c.log = keep_line;
+    add_inbound(d);
+    open_engine(d);
+    assert_ok(postbag_on(d->p, "all", "boiler/#", NULL, NULL));
+    step_ms(d, 1000);
+    assert_ok(publish_bytes(d, "boiler/flow", 1));
+    assert_ok(publish_bytes(d, "boiler/return", 1));
+    step_ms(d, 1);
+    deliver(d, "boiler/flow/set");
+    assert_null(strstr(logged, "live"));
+    deliver(d, "boiler/flow");
+    assert_has(logged, "live values on boiler/flow come back as commands");
+    logged[0] = '\0';
+    deliver(d, "boiler/flow");
+    deliver(d, "boiler/return");
+    assert_null(strstr(logged, "live"));
+}
+
+/* ---- stopping ---- */
+
+static void publish_burst(struct engine_fixture *d)
+{
+    for (int i = 0; i < 100; i++)
+        assert_ok(publish(d));
+}
+
+/* Stops the engine, and returns how many milliseconds that took. */
+static int64_t stop_ms(struct engine_fixture *d, uint32_t grace_ms)
+{
+    int64_t begun_us = d->sim.mono_us;
+
+    assert_ok(postbag_stop(d->p, grace_ms));
+    return (d->sim.mono_us - begun_us) / 1000;
+}
+
+CASE(test_stop_sends_the_queued_values)
+{
+    come_up(d);
+    publish_burst(d);
+    assert_in_range(stop_ms(d, 5000), 0, 100);
+    assert_int_equal(d->out->values, 100);
+    assert_int_equal(dropped(d), 0);
+}
+
+static void expect_refusal(void *ctx, const struct postbag_frame *f)
+{
+    (void)f;
+    assert_int_equal(publish(ctx), POSTBAG_ELINK);
+}
+
+CASE(test_stop_takes_no_new_values)
+{
+    come_up(d);
+    publish_burst(d);
+    d->out->on_value = expect_refusal;
+    d->out->on_value_ctx = d;
+    (void)stop_ms(d, 5000);
+    assert_int_equal(d->out->values, 100);
+}
+
+CASE(test_stop_waits_a_second_for_values_on_a_mute_link)
+{
+    come_up(d);
+    d->out->is_transferring = 1;
+    publish_burst(d);
+    assert_in_range(stop_ms(d, 5000), 950, 1000);
+    assert_int_equal(d->out->values + dropped(d), 100);
+}
+
+CASE(test_stop_waits_for_a_value_in_the_socket_within_its_grace_period)
+{
+    come_up(d);
+    d->out->is_transferring = 1;
+    assert_ok(publish(d));
+    step_ms(d, 100);
+    assert_in_range(stop_ms(d, 300), 300, 350);
+}
+
+CASE(test_stop_does_not_wait_for_an_old_value)
+{
+    come_up(d);
+    assert_ok(publish(d));
+    step_ms(d, 5000);
+    d->out->is_transferring = 1;
+    assert_int_equal(stop_ms(d, 5000), 0);
+}
+
+CASE(test_stop_does_not_wait_for_values_in_an_outage)
+{
+    come_up_with_trip(d, 100);
+    d->out->is_transferring = 1;
+    publish_burst(d);
+    step_ms(d, 1);
+    path.is_outage = 1;
+    assert_int_equal(stop_ms(d, 5000), 0);
+    assert_int_equal(d->out->values + dropped(d), 100);
+}
+
+CASE(test_stop_does_not_wait_for_values_while_the_network_is_gone)
+{
+    come_up(d);
+    d->out->is_transferring = 1;
+    publish_burst(d);
+    postbag_link_hint(d->p, 0);
+    assert_int_equal(stop_ms(d, 5000), 0);
+}
+
+CASE(test_stop_does_not_wait_for_values_after_a_reset)
+{
+    come_up(d);
+    publish_burst(d);
+    fake_lose(d->out, POSTBAG_ELINK, 0);
+    assert_int_equal(stop_ms(d, 5000), 0);
+    assert_int_equal(dropped(d), 100);
+}
+
 /* ---- sharing the link ---- */
 
 CASE(test_flood_leaves_few_bytes_ahead_of_an_alarm)
@@ -262,6 +457,38 @@ CASE(test_burst_passes_quickly_on_a_fast_link)
         assert_ok(publish(d));
     step_ms(d, 200);
     assert_int_equal(d->out->values, 200);
+}
+
+/* Returns how many flights of 4 KiB leave in 100 ms, if the socket is always empty. */
+static size_t flights(struct engine_fixture *d, uint32_t trip_ms)
+{
+    come_up_with_trip(d, trip_ms);
+    for (int i = 0; i < 100; i++) {
+        (void)publish_bytes(d, "t", POSTBAG_LIVE_MAX);
+        step_ms(d, 1);
+    }
+    return d->out->values;
+}
+
+CASE(test_flight_does_not_wait_10_ms_on_a_lan)
+{
+    assert_int_equal(flights(d, 1), 100);
+}
+
+CASE(test_flight_leaves_at_most_each_10_ms_on_a_slow_link)
+{
+    assert_in_range(flights(d, 100), 10, 11);
+}
+
+CASE(test_value_that_waits_long_on_a_lan_wakes_the_engine_seldom)
+{
+    int64_t next_us = 0;
+
+    come_up_with_trip(d, 1);
+    d->out->is_transferring = 1;
+    flood(d, 100);
+    assert_ok(postbag_step(d->p, &next_us));
+    assert_int_equal(next_us - d->sim.mono_us, 10000);
 }
 
 /* The socket never becomes empty during a drain, so only the PUBACKs show that the
