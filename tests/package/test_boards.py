@@ -44,12 +44,12 @@ def complaints(drop_in):
 class Boards(unittest.TestCase):
     def test_each_board_says_what_was_run_and_what_not(self):
         self.assertGreaterEqual(len(BOARDS), 5)
+        page = (ROOT / "boards/README.md").read_text()
+        self.assertRegex(page, "None of these .* tested on real hardware")
         for board in BOARDS:
-            if board in DEVICES:
-                self.assertIn("Tested under qemu only",
-                              (board / "README.md").read_text())
-            self.assertIn(f"({board.name}/README.md)",
-                          (ROOT / "boards/README.md").read_text())
+            self.assertIn(f"| [{board.name}]({board.name}", page)
+        self.assertIn("Tested under qemu only",
+                      (ROOT / "boards/qemu/README.md").read_text())
 
     def test_systemd_takes_the_drop_in_of_each_board(self):
         self.assertIn("Wrong", complaints("[Service]\nWrong=1\n"))

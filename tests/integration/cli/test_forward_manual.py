@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs the examples of docs/guides/bridge.md, with their addresses and paths
+"""Runs the examples of docs/forwarding.md, with their addresses and paths
 replaced by those of the test."""
 import re
 import subprocess
@@ -12,7 +12,7 @@ import faultproxy
 import pages
 from reader import Reader
 
-PAGE = "docs/guides/bridge.md"
+PAGE = "docs/forwarding.md"
 BACKLOG = 500
 
 
@@ -43,7 +43,7 @@ class Manual(TwoWayCase):
                              f"keyfile {key}"])
         self.far = faultproxy.Proxy(port, framed=False)
         self.addCleanup(self.far.close)
-        ini = pages.only_block(PAGE, "## Translate the bridge", "ini")
+        ini = pages.only_block(PAGE, "### Translate the bridge", "ini")
         return pages.edited(
             re.sub("ssl://.*", self.far.uri("ssl"), ini), ca_file=cert,
             password_file=self.write("password", "secret\n", 0o600))
@@ -62,9 +62,9 @@ class Manual(TwoWayCase):
             "-p 1883": f"-h 127.0.0.1 -p {self.local.port}"})
         self.addCleanup(reader.close)
         reader.commands(
-            pages.only_block(PAGE, "## Translate the bridge", "sh"))
+            pages.only_block(PAGE, "### Translate the bridge", "sh"))
         self.wait_log(self.start_example(ini), "subscribed to", 2)
-        reader.commands(pages.only_block(PAGE, "## Check it", "sh"))
+        reader.commands(pages.only_block(PAGE, "### Check it", "sh"))
         self.cloud.until("hello")
         self.assertEqual(self.cloud.take_news(),
                          [("gw/gw7/sensors/test", "hello", 0)])
@@ -93,7 +93,7 @@ class Manual(TwoWayCase):
 
     def test_the_dashboard_sees_current_values_while_a_backlog_drains(self):
         ini = self.start_cloud() + "\n" + pages.only_block(
-            PAGE, "## Current values during a backlog", "ini")
+            PAGE, "### Current values during a backlog", "ini")
         self.ok("pause", self.db)
         self.far.faults = faultproxy.Faults(rate=10000)
         relay = self.start_example(ini)

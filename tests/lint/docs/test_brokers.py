@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Each configuration in docs/brokers.md delivers a message to a mosquitto that
-stands in for the broker.  Only paths, hosts and ports are changed."""
+"""Each configuration in docs/brokers.md and docs/clouds.md delivers a message
+to a mosquitto that stands in for the broker.  Only paths, hosts and ports are
+changed."""
 import math
 import os
 import re
@@ -11,7 +12,7 @@ import unittest
 import harness
 import pages
 
-PAGE = pages.read(pages.BROKERS)
+PAGE = pages.read(pages.BROKERS) + pages.read("docs/clouds.md")
 SECTIONS = [heading for heading in re.findall("^## .*$", PAGE, re.MULTILINE)
             if pages.blocks(pages.section(PAGE, heading), "ini")]
 DEFAULT_PUT = "postbag put gateway.db gw/gw1/evt/door -m open"

@@ -2,7 +2,7 @@
 """Runs the commands of the guides in docs/guides, each from start to end.
 
 The guides for Python and Node are run by the clients' tests instead, and the
-bridge guide by the forwarding tests."""
+steps of docs/forwarding.md by the forwarding tests."""
 import contextlib
 import itertools
 import json
@@ -123,7 +123,8 @@ class Long(Guide):
                 self.enterContext(contextlib.ExitStack()), "--fsync=off")
         except services.Failure as error:
             self.skipTest(str(error))
-        text = pages.read("docs/guides/server.md")
+        text, _ = pages.read("docs/guides/server.md").split(
+            "## The pusher in detail")
         if not (modules := os.environ.get("POSTBAG_NODE_RED")):
             text = text.replace(pages.section(text, "## Node-RED"), "")
         reader = Reader(self.folder, harness.POSTBAG, {
