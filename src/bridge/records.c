@@ -372,6 +372,8 @@ static void compare_earlier(struct bridge_context *ctx,
      * r->replaced has A and C, so we would not recognize B. */
     int has_unnamed_values = facts->is_awaited && replay->has_session &&
                              r->replaced[0] != r->replaced[1];
+    facts->is_replaced |= sends_unmarked && has_unnamed_values &&
+                          facts->origin == ORIGIN_OLD_REPLAY;
     facts->may_be_ours = sends_unmarked && !replay->was_marked &&
                          facts->expects_ours &&
                          (facts->value == VALUE_SAME || has_unnamed_values);
@@ -750,9 +752,11 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     if (broker != NULL) {
         /* Set `carrier` to 0 in the record of each value that the local broker has
          * already received.  A value counts as received unless its row is still in
-         * the inbox with the state `due` or `dead`. */
+         * the inbox with the state `due` or `dead`.  Keep the hashes after the
+         * carrier, because the broker may still redeliver a replaced value. */
         CHANGE(found, s,
-            "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
+            "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0"
+            " || ltrim(substr(value, 18), '-0123456789')",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
     } else {
         /* Remember how far the outbox has been delivered. */

@@ -18,7 +18,8 @@
  * - A replayed message that is late or redelivered can be taken for a new one.
  * - A new message gets the mark if it reaches the broker between the two
  *   SUBSCRIBE packets.  It is then taken for a replayed one, unless the replay
- *   has already had a message on that topic.
+ *   has already had a message on that topic.  If the link fails between the two
+ *   packets, all messages of the outage get the mark.
  *
  * If an MQTT 5 broker does not support Subscription Identifiers, it sends a
  * replay only for a new subscription.  It may then send a value once for each

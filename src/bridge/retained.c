@@ -20,10 +20,15 @@ enum retained_action retained_decide(const struct retained_facts *f)
                            (f->target == TARGET_LACKS && f->has_crossed))
                    ? RETAINED_REPEAT
                    : RETAINED_CROSS;
+    /* A new message can have the mark of an old replay (replay.h).  So forward each
+     * value with that mark, unless it is known to be old. */
+    if (f->origin == ORIGIN_OLD_REPLAY && f->value == VALUE_CHANGED &&
+        !f->is_redelivered && !f->is_replaced && !f->is_own)
+        return RETAINED_CROSS;
     if (f->is_awaited)
         return RETAINED_SKIP;
     if ((f->origin == ORIGIN_OLD_REPLAY || f->is_redelivered) &&
-        (f->expects_ours || f->is_own))
+        (f->is_replaced || f->is_own))
         return RETAINED_SKIP;
     if (f->value == VALUE_CHANGED && !f->is_own)
         return RETAINED_CROSS;

@@ -14,6 +14,9 @@
  * - Otherwise forward the value only if the target may lack it.  We first read the
  *   target's values, to be sure that the target has no newer one.
  *
+ * A replay for an earlier SUBSCRIBE is skipped if its value is ours, or one that we
+ * have replaced.  Another value may be new, if that SUBSCRIBE was interrupted.
+ *
  * Sometimes we cannot know whether a message is new or replayed.  We then treat it
  * as new, unless forwarding it could do one of these things:
  * - overwrite a newer value;

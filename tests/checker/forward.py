@@ -171,10 +171,8 @@ class ForwardWorld(SuiteWorld):
     def _note_published(self, side, pairs):
         history = self.history
         filters = frozenset(self.proxies[side].filters)
-        marking = filters & self.proxies[side].marking.copy()
         new = [model.Published(side, topic, b"p%d" % number, retain,
-                               time.time(), len(history.configs) - 1, filters,
-                               marking)
+                               time.time(), len(history.configs) - 1, filters)
                for number, (topic, retain)
                in enumerate(pairs, len(history.published))]
         history.published += new

@@ -33,8 +33,6 @@ class Published:
     # The relay's subscriptions at this broker when the message was published,
     # as pairs of (client id, filter).
     filters: frozenset
-    # The subscriptions that marked each message as a replayed value then.
-    marking: frozenset = frozenset()
 
     def __str__(self):
         return (f"{self.payload.decode()} on {SIDES[self.side]} {self.topic}"
@@ -94,18 +92,15 @@ class View:
         return [sections for _, sections
                 in self.history.configs[published.config:]]
 
-    def owed(self, one, filters=None):
+    def owed(self, one):
         """Returns the topics on which the other broker must receive the
         message `one`. A topic is included only if both of these hold:
         - The relay was subscribed when `one` was published.
-        - Every configuration since then forwards `one` to that topic.
-
-        If `filters` is given, only those subscriptions count."""
+        - Every configuration since then forwards `one` to that topic."""
         def is_subscribed(crossing):
             return any(filter_ == crossing.filter and (
                 one.side == REMOTE or client == crossing.section.name)
-                for client, filter_
-                in (one.filters if filters is None else filters))
+                for client, filter_ in one.filters)
 
         return set.intersection(*(
             {crossing.topic for crossing
@@ -201,33 +196,6 @@ class View:
                 newer.topic == row.topic and newer.seq > row.seq
                 for newer in self.history.outbox.rows)
 
-    def may_expect_own_value(self, one):
-        """Whether the relay may expect its own value on the topic of `one`.
-        It does once it has written there, until it forwards a newer value."""
-        forwarded = {send.payload for send in self.sends[1 - one.side]
-                     if send.at < one.at}
-        replaced_at = max(
-            (other.at for other in self.history.published
-             if other.retain and other.payload in forwarded
-             and (other.side, other.topic) == (one.side, one.topic)),
-            default=0)
-        return any(send.retain and send.topic == one.topic
-                   and send.fate != "refused" and send.at > replaced_at
-                   for send in self.sends[one.side])
-
-    def may_be_skipped(self, one, topic):
-        """Whether the relay may take `one` for an outdated replayed value, and
-        not forward it to `topic`. All of these must hold:
-        - The broker may have marked this retained message as replayed.
-        - The relay may expect its own value on the same topic there.
-        - That topic has a newer value."""
-        published = self.history.published
-        return (one.retain and topic in self.owed(one, one.marking)
-                and self.may_expect_own_value(one)
-                and any(newer.retain and newer.side == one.side
-                        and newer.topic == one.topic
-                        for newer in published[published.index(one) + 1:]))
-
     def had_break(self, sides, since, until):
         return any(since <= at <= until
                    for side in sides for at in self.history.breaks[side])
@@ -262,8 +230,7 @@ def lost(view):
         for topic in view.owed(one):
             rows = view.rows[topic, one.payload] if one.side == LOCAL else []
             if not (view.has_arrived(1 - one.side, topic, one.payload)
-                    or is_wiped and not rows
-                    or view.may_be_skipped(one, topic) and not rows):
+                    or is_wiped and not rows):
                 missing[one, topic] = rows
     for one, topic in unreported(view.history.outbox, missing,
                                  view.is_replaced):

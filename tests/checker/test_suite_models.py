@@ -106,34 +106,6 @@ class Forwarding(Case):
         send.payload = old.payload
         self.expect("lost")
 
-    def test_only_a_marked_and_outdated_retained_value_may_be_skipped(self):
-        ours = self.send(self.publish(LOCAL, "set/a", retain=True), REMOTE,
-                         "gw/set/a")
-        old = self.publish(REMOTE, "gw/set/a", retain=True)
-        old.marking = FILTERS
-        self.expect("lost")
-        new = self.publish(REMOTE, "gw/set/a", retain=True)
-        self.send(new, LOCAL, "set/a")
-        self.expect()
-        old.retain = False
-        self.expect("lost")
-        old.retain, old.marking = True, {("site", "gw/down/#")}
-        self.expect("lost")
-        old.marking = FILTERS
-        self.outbox.sends.remove(ours)
-        del self.history.published[0]
-        self.expect("lost")
-
-    def test_a_skip_needs_the_relay_as_the_last_writer(self):
-        self.send(self.publish(LOCAL, "set/a", retain=True), REMOTE,
-                  "gw/set/a")
-        self.send(self.publish(REMOTE, "gw/set/a", retain=True), LOCAL,
-                  "set/a")
-        self.publish(REMOTE, "gw/set/a", retain=True).marking = FILTERS
-        self.send(self.publish(REMOTE, "gw/set/a", retain=True), LOCAL,
-                  "set/a")
-        self.expect("lost")
-
     def test_excluded_or_unmatched_message_is_not_forwarded(self):
         for topic in ("up/secret", "private/a"):
             self.outbox.sends.clear()

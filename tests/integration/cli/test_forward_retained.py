@@ -4,20 +4,34 @@ relay does not resend values that have not changed."""
 import signal
 import unittest
 
-from forwarding import LONG, TwoWayCase, user
+from forwarding import LONG, Link, TwoWayCase, user
 from harness import need, wait_for
 
 import faultproxy
+from mqttwire import SUBSCRIBE
 
 RULES = ("up/# out", "down/# in", 'set/# both 1 "" gw/')
 UNSPECIFIED, NOT_AUTHORIZED, QUOTA_EXCEEDED = 0x80, 0x87, 0x97
 PAYLOAD_INVALID = 0x99
 
 
+class Interrupting(Link):
+    """Drops the second SUBSCRIBE of the filter `cuts` on each connection."""
+    cuts = None
+
+    def from_client(self, link, first, body):
+        if first >> 4 == SUBSCRIBE and self.cuts and self.cuts in body:
+            link.subscribes = getattr(link, "subscribes", 0) + 1
+            if link.subscribes > 1:
+                return True
+        return super().from_client(link, first, body)
+
+
 class Retained(TwoWayCase):
     def begin_with_values(self, local=(), upstream=(), **parts):
         self.begin(local, upstream)
-        self.near, self.far = self.link(self.local), self.link(self.upstream)
+        self.near = self.link(self.local, Interrupting)
+        self.far = self.link(self.upstream, Interrupting)
         self.parts = {"local": self.near.uri(), "upstream": self.far.uri(),
                       **parts}
         for peer, topic in ((self.site, "up/a"), (self.site, "set/l"),
@@ -183,6 +197,58 @@ class Retained(TwoWayCase):
         self.miss(self.upstream, "down/a", "3")
         self.mend(self.far)
         self.assert_crossed(back=[("down/a", "3", 1)])
+
+    def interrupt_subscribing(self, link, broker, topic_filter):
+        """Takes the link down between the filter's two SUBSCRIBE packets. The
+        broker then marks all that it queues as replayed."""
+        mark = f"\t{topic_filter} (QoS"
+        before = broker.err().count(mark)
+        link.cuts = topic_filter.encode()
+        link.cut()
+        broker.wait_err(mark, before + 1)
+        link.down()
+        link.cuts = None
+
+    def test_interrupted_subscription_skips_no_remote_value(self):
+        self.begin_with_values()
+        self.interrupt_subscribing(self.far, self.upstream, "gw/set/#")
+        for value in "234":
+            self.cloud.send("gw/set/l", value, retain=1)
+        self.mend(self.far)
+        self.assert_crossed(back=[("set/l", value, 1) for value in "234"])
+
+    def test_interrupted_subscription_skips_no_local_value(self):
+        self.begin_with_values()
+        self.interrupt_subscribing(self.near, self.local, "set/#")
+        for value in "234":
+            self.site.send("set/r", value, retain=1)
+        self.mend(self.near)
+        self.assert_crossed(out=[("gw/set/r", value, 1) for value in "234"])
+
+    def test_interrupted_subscription_skips_no_value_in_a_conflict(self):
+        self.begin_with_values()
+        self.interrupt_subscribing(self.far, self.upstream, "gw/set/#")
+        stored = self.stored()
+        self.site.send("set/l", "ours", retain=1)
+        wait_for(lambda: self.stored() == stored + 1, "the value is stored")
+        self.cloud.send("gw/set/l", "theirs", retain=1)
+        self.mend(self.far)
+        self.settle()
+        self.assertIn("theirs", self.site.payloads())
+        self.assertIn("ours", self.cloud.payloads())
+
+    def test_redelivered_replay_does_not_restore_a_replaced_value(self):
+        self.begin_with_values()
+        self.near.down()
+        self.near.loses_pubacks = True
+        self.mend(self.near)
+        self.cloud.send("gw/set/l", "2", retain=1)
+        self.site.until("2")
+        self.wait_idle()
+        self.near.down()
+        self.near.loses_pubacks = False
+        self.mend(self.near)
+        self.assert_crossed(back=[("set/l", "2", 1)])
 
     def test_reconnect_with_a_backlog_does_not_restore_outdated_values(self):
         self.begin_with_values()
