@@ -210,7 +210,8 @@ static void report_moved_filter(
     for (size_t i = 0; s->broker != NULL && i < s->wanted; i++) {
         const char *filter = s->filters.list[i].text;
 
-        if (SQL_FIND(&s->ctx->store.db,
+        if (s->filters.list[i].qos0 ||
+            SQL_FIND(&s->ctx->store.db,
                 "SELECT 1 FROM (SELECT key FROM outbox_meta"
                 " WHERE key GLOB '" META_FORWARD_FILTERS "local/*'"
                 " AND instr(value, char(10) || ?3 || char(10))) GROUP BY ''"
@@ -228,6 +229,16 @@ static void report_moved_filter(
     }
 }
 
+/* Returns 1 if the session holds messages that must not be lost.  That excludes the
+ * messages that the option drop_qos0 may drop. */
+static int must_queue(const struct subscriptions *s)
+{
+    for (size_t i = 0; i < s->wanted; i++)
+        if (!s->filters.list[i].qos0)
+            return 1;
+    return 0;
+}
+
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present)
 {
@@ -243,7 +254,7 @@ int subscriptions_prepare(
     if (save(s, session) != POSTBAG_OK)
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "cannot record the subscriptions: %s", ctx->store.db.fault.text);
-    if (found && !is_present && s->wanted > 0 &&
+    if (found && !is_present && must_queue(s) &&
         (s->broker != NULL || s->earlier[0] != '\0')) {
         host_count(&ctx->host, POSTBAG_PROBLEM_forward_sessions_lost, 1);
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->log_name,
@@ -280,7 +291,7 @@ void subscriptions_check_expiry(struct subscriptions *s)
                              ? l->transport->ops->session_expiry(l->transport)
                              : UINT32_MAX;
 
-    if (s->wanted > 0 && granted_s < l->options.session_expiry_s &&
+    if (must_queue(s) && granted_s < l->options.session_expiry_s &&
         throttle_allows(&s->ctx->host, &s->short_sessions, ""))
         host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "the %s broker keeps the session for only %lu s: messages are lost "

@@ -61,6 +61,26 @@ class Qos0(Case):
             self.assert_live()
         self.assert_check(0)
 
+    def lose_sessions(self, *rules):
+        """Restarts both brokers without their sessions, as a reboot does.
+        Returns the log of the next relay."""
+        self.MARKS = ("mark/out out 0", "mark/in in 0")
+        self.begin()
+        self.stop(self.bridge(*rules, forward="drop_qos0 = yes"))
+        self.local.restart()
+        self.upstream.restart()
+        return self.bridge(*rules, forward="drop_qos0 = yes").log_text()
+
+    def test_lost_session_is_no_problem_if_it_held_only_droppable_values(self):
+        self.assertNotIn("no session", self.lose_sessions("now/# both 0"))
+        self.wait_for_status(link="up", forward_sessions_lost=0)
+        self.assert_check(0)
+
+    def test_lost_session_is_a_problem_if_one_rule_stores_messages(self):
+        self.lose_sessions("now/# both 0", "now/kept both 1")
+        self.wait_counters(forward_sessions_lost=2)
+        self.assert_check(1, "did not continue the earlier session")
+
     @LONG
     def test_qos_0_message_lost_on_a_silent_link_is_not_resent(self):
         self.begin_dropping()
