@@ -59,6 +59,10 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
 
 /* ---- open and close ---- */
 
+static int put_more(struct postbag_admin *a, const struct postbag_message *m,
+    struct postbag_id *id_out, int is_first);
+static int commit_puts(struct postbag_admin *a);
+
 static int open_db(
     struct postbag_admin *a, const struct postbag_admin_config *c)
 {
@@ -92,6 +96,8 @@ int postbag_admin_open(struct postbag_admin **out,
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for an admin");
     a->port = c.port;
     a->is_writable = c.writable != 0;
+    a->put_more = put_more;
+    a->commit_puts = commit_puts;
     err = open_db(a, &c);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &a->db.fault);
@@ -378,8 +384,7 @@ static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     return postbag__sync_wal(&w->db);
 }
 
-int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
-    struct postbag_id *id_out)
+static int begin_puts(struct postbag_admin *a)
 {
     int err = postbag__admin_writable(a);
 
@@ -388,14 +393,36 @@ int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
             &a->writer, a->db.handle, a->port, NULL, &a->db.fault);
     if (err == POSTBAG_OK)
         err = bound_wal_for_write(a);
-    if (err == POSTBAG_OK)
-        err = postbag__begin(&a->db, DB_FULL);
+    return err == POSTBAG_OK ? postbag__begin(&a->db, DB_FULL) : err;
+}
+
+static int put_more(struct postbag_admin *a, const struct postbag_message *m,
+    struct postbag_id *id_out, int is_first)
+{
+    int err = is_first ? begin_puts(a) : POSTBAG_OK;
+
     if (err != POSTBAG_OK)
         return err;
     err = put_once(a->writer, m, id_out);
-    if (err != POSTBAG_OK)
-        (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
-    return postbag__db_end(&a->db, err);
+    /* A put's check of the free space does not see the uncommitted messages. */
+    if (err == POSTBAG_OK)
+        return postbag__room_is_short(&a->writer->gauge.room);
+    (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
+    return is_first ? postbag__db_end(&a->db, err) : err;
+}
+
+static int commit_puts(struct postbag_admin *a)
+{
+    return postbag__db_end(&a->db,
+        postbag__in_transaction(&a->db) ? POSTBAG_OK : a->db.fault.code);
+}
+
+int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
+    struct postbag_id *id_out)
+{
+    int result = put_more(a, m, id_out, 1);
+
+    return result < 0 ? result : postbag__commit(&a->db);
 }
 
 int postbag__admin_end_batch(struct postbag_admin *a)

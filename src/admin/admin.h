@@ -24,6 +24,19 @@ struct postbag_admin {
      * bound_wal_for_write repeats that check only after the WAL has grown by some
      * more frames. */
     int64_t checked_frames;
+    /* With these two functions, `put --lines` queues several messages in one
+     * transaction.  It calls them through the handle, because the shared library
+     * exports only public functions.
+     *
+     * put_more is like postbag_admin_put, but does not commit.  With is_first, it
+     * begins the transaction, and leaves none open after an error.  It returns 1
+     * instead of OK if the caller must commit now, because the disk is nearly full.
+     *
+     * commit_puts commits the puts that have succeeded.  If a failed put has ended the
+     * transaction, it returns that put's error. */
+    int (*put_more)(struct postbag_admin *a, const struct postbag_message *m,
+        struct postbag_id *id_out, int is_first);
+    int (*commit_puts)(struct postbag_admin *a);
 };
 
 /* Copies and validates the configuration.  Refuses a database file that is itself a

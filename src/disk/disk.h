@@ -97,6 +97,9 @@ POSTBAG_CHECK int postbag__room_fill(
 /* Returns 1 if the usable free space (r->bytes) is at most r->bulk_floor + extra.
  * Always returns 0 if the free space is unknown or min_free_bytes is 0. */
 int postbag__room_is_below(const struct room *r, int64_t extra);
+/* Returns 1 if disk space is short, that is, if less than min_free_bytes plus
+ * ROOM_AMPLE_BYTES is free. */
+int postbag__room_is_short(const struct room *r);
 /* Returns the reserve: the free space above min_free_bytes that bulk puts must
  * leave for urgent messages and commands. */
 static inline int64_t room_reserve(const struct room *r)

@@ -47,8 +47,5 @@ int64_t postbag__room_last_spare(const struct room *r);
 /* Returns how much extra free space is needed before inserts by plain SQL are
  * accepted again after a refusal. */
 int64_t postbag__room_hysteresis(const struct room *r);
-/* Returns 1 if disk space is short, that is, if less than min_free_bytes plus
- * ROOM_AMPLE_BYTES is free. */
-int postbag__room_is_short(const struct room *r);
 
 #endif

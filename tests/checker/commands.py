@@ -23,14 +23,12 @@ from commands_model import Command, Consumer
 from episode import PATIENCE_S, lasting
 from messages import Publication
 from plan import Event
-from progress_model import Span
 from suite import SuiteEpisode, SuitePlan, SuiteWorld
 from world import BURST
 
 HANDLERS = Path(__file__).resolve().parent / "handlers"
 CLIENT = HANDLERS.parents[2] / "port/python"
 MAX_ATTEMPTS = 4  # the relay's global option max_attempts
-BURST_RUNS = 5  # this many runs of handlers count as a burst of commands
 CONSUMERS = (Consumer("plain", "relay", None),
              Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
              Consumer("script", "script", None),
@@ -142,25 +140,12 @@ class CommandWorld(SuiteWorld):
             self._end_puller(runner)
         super().close()
 
-    def _count_runs(self):
-        return self.runs_path.read_bytes().count(b"\n")
-
     def script_commits(self):
         path = Path(f"{self.runs_path}.commits")
         return list(map(float, path.read_text("utf-8").split()
                         if path.exists() else ()))
 
     # Each public method below carries out the plan's event of the same name.
-
-    def put(self, relay, count, by, style, seed, oversized=False):
-        """`put --lines` leaves gaps for the application, but the consumers
-        that it has locked out commit in them (docs/connection.md).  So its
-        time is excused if a burst of commands was handled meanwhile."""
-        began, runs = time.time(), self._count_runs()
-        super().put(relay, count, by, style, seed, oversized)
-        if (self.progress and by == "cli" and count > 1
-                and self._count_runs() >= runs + BURST_RUNS):
-            self.progress.gaps_filled.append(Span(began, time.time()))
 
     def _publish(self, commands):
         backend.publish(self.broker.port, [

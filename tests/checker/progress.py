@@ -32,7 +32,7 @@ class Progress:
             world.folder, card.library_beside(world.tools.command),
             card.PROFILES[world.plan.card], world.plan.seed)
         self.stalls = []  # a Span for each stall so far
-        # A Span for each time in which others have filled a loop's gaps.
+        # A Span for each second whose gap a script has filled.
         self.gaps_filled = []
         self.waits = {kind: [] for kind in LIMITS}
         self._application, self._starts = None, 0
@@ -57,7 +57,7 @@ class Progress:
     def excuse_script(self):
         """Excuses the gaps that a script has filled so far."""
         boot_at = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
-        self.gaps_filled += progress_model.filled_seconds(
+        self.gaps_filled = progress_model.filled_seconds(
             self.world.script_commits(), boot_at)
 
     def limits(self):

@@ -3,7 +3,7 @@
 
 P1. The application's commits, alarms and commands wait only briefly.  Time
     does not count while the card stalls, the checker has the write lock, or
-    a script or a consumer fills the gaps that Postbag's loops leave (up to
+    a script fills the gaps that Postbag's loops leave (up to
     FILLED_GAP_LIMITS).
 P2. A slow card costs no connection.
 """

@@ -21,17 +21,22 @@ static const char *peek(FILE *from)
     return objection;
 }
 
+static int next_byte(const struct text_file *f)
+{
+    return f->get_byte != NULL ? f->get_byte(f->ctx) : getc(f->from);
+}
+
 static enum text_result read_line(struct text_file *f)
 {
-    int c = getc(f->from);
+    int c = next_byte(f);
 
     if (c == '\n' && f->is_after_cr)
-        c = getc(f->from);
+        c = next_byte(f);
     f->number++;
     f->len = 0;
     while (c != EOF && c != '\n' && c != '\r' && f->len + 1 < f->size) {
         f->line[f->len++] = (char)c;
-        c = getc(f->from);
+        c = next_byte(f);
     }
     f->line[f->len] = '\0';
     f->bytes += f->len + 1;

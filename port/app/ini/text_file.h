@@ -9,12 +9,14 @@
 
 #include "ini/names.h"
 
-/* The caller sets the first four members and zeroes the rest. */
+/* The caller sets the members up to `ctx`, and zeroes the rest. */
 struct text_file {
     FILE *from;
     char *line; /* NUL-terminated; may also contain NUL bytes */
     size_t size;
     uint64_t max_bytes; /* the largest allowed file, or 0 for no limit */
+    int (*get_byte)(void *ctx); /* if not NULL, it replaces getc(from) */
+    void *ctx;
 
     size_t len;
     long long number; /* the current line's number, from 1 */

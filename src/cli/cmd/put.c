@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /* The put command. */
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "admin/admin.h"
+#include "base/lesser.h"
 #include "cmd/cmd.h"
 #include "common/progress.h"
+#include "common/when.h"
 #include "ini/text_file.h"
 #include "postbag/transport.h"
 
@@ -52,17 +56,18 @@ static int compare(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
+static const struct postbag_id no_id;
+
 /* Report a failed put, and return the exit code. */
 static int refuse(
     struct postbag_admin *a, const char *dest, const struct postbag_id *id)
 {
-    static const struct postbag_id none;
     const struct postbag_fault *why = postbag_admin_fault(a);
     struct postbag_status s = {.struct_size = sizeof(s)};
 
     /* The id is set only if the put reached its COMMIT.  After an I/O error in
      * the COMMIT, the message may or may not be stored. */
-    if (why->code == POSTBAG_EIO && memcmp(id, &none, sizeof(none)) != 0)
+    if (why->code == POSTBAG_EIO && memcmp(id, &no_id, sizeof(no_id)) != 0)
         return cli_error(CLI_UNKNOWN,
             "unknown whether it was queued: %s; retry with --id %s: that "
             "cannot queue it twice; or check with postbag show",
@@ -178,10 +183,97 @@ static int read_payload(
     return CLI_OK;
 }
 
-/* Queue each input line as a message.  Each line is committed as soon as it
- * arrives, because the next line from a pipe may take hours.  Blank lines are
- * skipped, because an empty retained message would clear its topic's retained
- * value. */
+/* ---- many lines -------------------------------------------------------- */
+
+/* One transaction takes at most MOST_LINES lines, which all end in the same read. */
+enum { MOST_LINES = 100, READ_BYTES = 65536 };
+/* After a slow commit, the write lock is left to others for PAUSE_FACTOR times as long
+ * as the transaction took, including its wait for the lock.  So the pause also grows
+ * with their backlog, which would otherwise fill the rests (db/rest.h). */
+enum { SLOW_COMMIT_US = 5000, PAUSE_FACTOR = 3, LONGEST_PAUSE_MS = 2000 };
+
+struct import {
+    struct postbag_admin *admin;
+    const struct source *source;
+    int code;
+    unsigned char input[READ_BYTES];
+    ssize_t at, len; /* len is 0 after the end of the input */
+    /* The ids of the lines in the open transaction. */
+    struct postbag_id ids[MOST_LINES];
+    int count;
+    long long first_open; /* the first uncommitted line's number, or 0 */
+    int64_t queued, begun_us, resume_ms;
+};
+
+/* Commit the open transaction, if there is one, and print its ids. */
+static void commit_lines(struct import *i)
+{
+    const struct postbag_fault *why = postbag_admin_fault(i->admin);
+    int64_t asked_us = when_boot_us();
+    int count = i->count;
+
+    if (count == 0)
+        return;
+    i->count = 0;
+    if (i->admin->commit_puts(i->admin) != POSTBAG_OK) {
+        i->code = count == 1 || why->code != POSTBAG_EIO
+                      ? refuse(i->admin, NULL, i->ids)
+                      : cli_error(CLI_UNKNOWN,
+                            "unknown whether %d lines were queued: %s; all of "
+                            "them were if postbag show finds %s",
+                            count, why->text, AS_ID(i->ids));
+        return;
+    }
+    int64_t now_us = when_boot_us();
+    int64_t pause_ms = PAUSE_FACTOR * (now_us - i->begun_us) / 1000;
+
+    if (now_us - asked_us > SLOW_COMMIT_US)
+        i->resume_ms = now_us / 1000 + lesser(pause_ms, LONGEST_PAUSE_MS);
+    for (int n = 0; n < count; n++)
+        (void)puts(AS_ID(&i->ids[n]));
+    (void)fflush(stdout); /* a write error is reported at exit */
+    i->first_open = 0;
+    progress_set(i->queued += count, 0);
+}
+
+/* Return the next byte of the input, or EOF.  A read from a pipe may take hours, so
+ * commit before each read. */
+static int next_byte(void *ctx)
+{
+    struct import *i = ctx;
+
+    if (i->at == i->len && i->len > 0) {
+        commit_lines(i);
+        if (i->code != CLI_OK)
+            return EOF;
+        i->at = 0;
+        i->len = read(fileno(i->source->from), i->input, sizeof(i->input));
+        if (i->len < 0)
+            i->code = cli_errno(CLI_ERROR, i->source->name);
+    }
+    return i->at < i->len ? i->input[i->at++] : EOF;
+}
+
+/* Add line `number` to the open transaction, or begin one with it. */
+static int put_line(
+    struct import *i, const struct postbag_message *m, long long number)
+{
+    if (i->count == 0) {
+        (void)poll(NULL, 0, (int)greater(i->resume_ms - when_boot_ms(), 0));
+        i->begun_us = when_boot_us();
+        i->first_open = number;
+    }
+    int result =
+        i->admin->put_more(i->admin, m, &i->ids[i->count], i->count == 0);
+
+    if (result >= 0 && (++i->count == MOST_LINES || result == 1))
+        commit_lines(i);
+    return result;
+}
+
+/* Queue each input line as a message.  Lines that have arrived together are committed
+ * together.  Blank lines are skipped, because an empty retained message would clear
+ * its topic's retained value. */
 static int put_lines(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {
@@ -191,34 +283,36 @@ static int put_lines(
     if (isatty(fileno(s->from)) || isatty(STDOUT_FILENO))
         progress_end();
 
+    struct import i = {.admin = a, .source = s, .at = 1, .len = 1};
     struct text_file f = {.from = s->from,
         .line = payload_buffer,
-        .size = bytes_to_keep(a) + BOM_BYTES};
+        .size = bytes_to_keep(a) + BOM_BYTES,
+        .get_byte = next_byte,
+        .ctx = &i};
     enum text_result result = TEXT_END;
-    int64_t queued = 0;
-    int code = CLI_OK;
 
     (void)signal(SIGPIPE, SIG_IGN);
-    while (code == CLI_OK && (result = text_file_next(&f)) != TEXT_END) {
+    while (i.code == CLI_OK && (result = text_file_next(&f)) == TEXT_LINE) {
         m->payload = f.line;
         m->payload_len = f.len;
         m->is_text = postbag_is_mqtt_text(f.line, f.len) != 0;
-        if (result == TEXT_LINE)
-            code = put(a, m);
-        else if (result == TEXT_LONG_LINE)
-            code = refuse_size();
-        else if (result == TEXT_REFUSED)
-            code = cli_error(CLI_ERROR, "%s: %s", s->name, f.objection);
-        else
-            code = cli_errno(CLI_ERROR, s->name);
-        queued += code == CLI_OK;
-        progress_set(queued, 0);
+        if (i.code == CLI_OK && put_line(&i, m, f.number) < 0)
+            break;
     }
-    if (code != CLI_OK && result != TEXT_REFUSED)
-        (void)cli_error(
-            code, "stopped at line %lld; earlier lines are queued", f.number);
-    progress_total(queued, "queued");
-    return code;
+    if (i.code == CLI_OK) /* the lines before a refused one stay queued */
+        commit_lines(&i);
+    if (i.code == CLI_OK && result == TEXT_LINE)
+        i.code = refuse(a, m->dest, &no_id);
+    else if (i.code == CLI_OK && result == TEXT_LONG_LINE)
+        i.code = refuse_size();
+    else if (i.code == CLI_OK && result == TEXT_REFUSED)
+        i.code = cli_error(CLI_ERROR, "%s: %s", s->name, f.objection);
+    if (i.code != CLI_OK && result != TEXT_REFUSED)
+        (void)cli_error(i.code,
+            "stopped at line %lld; earlier lines are queued",
+            i.first_open != 0 ? i.first_open : f.number);
+    progress_total(i.queued, "queued");
+    return i.code;
 }
 
 /* ---- the command ------------------------------------------------------- */

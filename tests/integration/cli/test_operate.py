@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
 """pause and resume, put --lines, migrate."""
+import contextlib
+import pathlib
+import sqlite3
 import subprocess
 import unittest
 
@@ -61,6 +64,49 @@ class Lines(RelayCase):
         self.refused(ERROR, "stopped at line 1", "put", self.db, "t", "--lines",
                      "-f", self.folder)
         self.assertEqual(self.payloads(), ["a"])
+
+    def test_line_does_not_wait_for_a_blank_or_incomplete_line(self):
+        with subprocess.Popen([POSTBAG, "put", self.db, "t", "--lines"],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              bufsize=0) as process:
+            for data, stored in ((b"a\n\n", ["a"]), (b"b\r\nc", ["a", "b"])):
+                process.stdin.write(data)
+                self.assertEqual(len(process.stdout.readline()), 37)
+                self.assertEqual(self.payloads(), stored)
+                self.sql("BEGIN IMMEDIATE")  # The write lock is free.
+            process.communicate()
+        self.assertEqual(self.payloads(), ["a", "b", "c"])
+
+    def test_lines_before_a_full_outbox_stay_queued_with_their_ids(self):
+        self.once(self.config(self.broker().port,
+                              more="[postbag]\nmax_rows = 150\n"))
+        lines = [str(number) for number in range(1000)]
+        done = self.run_cli("put", self.db, "t", "--lines", "--priority", "3",
+                            stdin="\n".join(lines).encode())
+        self.assertEqual(self.payloads(), lines[:150])
+        self.assertRegex(done.err, "(?s)is full.*stopped at line 151;")
+        self.assertEqual(done.out.replace("-", "").split(), [
+            row[0] for row in self.sql("SELECT lower(hex(id)) FROM outbox")])
+
+    def test_error_that_undoes_a_transaction_names_its_first_line(self):
+        self.sql("CREATE TRIGGER spoil BEFORE INSERT ON outbox WHEN"
+                 " NEW.payload = '120' BEGIN SELECT RAISE(ROLLBACK, ''); END")
+        done = self.run_cli("put", self.db, "t", "--lines", "-f", self.write(
+            "lines", "".join(f"{number}\n" for number in range(1, 200))))
+        self.assertNotEqual(done.returncode, 0)
+        self.assertEqual(len(done.out.split()), len(self.payloads()))
+        self.assertIn(f"stopped at line {len(self.payloads()) + 1};", done.err)
+
+    def test_lines_that_arrive_together_share_bounded_transactions(self):
+        with contextlib.closing(sqlite3.connect(self.db)) as reader:
+            reader.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            self.ok("put", self.db, "t", "--lines", "-f",
+                    self.write("lines", "x\n" * 250))
+            wal = pathlib.Path(f"{self.db}-wal").read_bytes()
+        # In the WAL, only a commit's frame header has the database's size.
+        commits = sum(any(wal[at + 4:at + 8])
+                      for at in range(32, len(wal), 24 + 4096))
+        self.assertEqual((len(self.payloads()), commits), (250, 3))
 
     def test_lines_share_no_id_and_no_version(self):
         for args in (["-m", "x"], ["--key-version", "1"],

@@ -54,6 +54,18 @@ class Outcome(CliTest):
             failed += result.returncode
         self.assertGreater(failed, 0)
 
+    def test_lines_of_a_failed_commit_print_no_id_and_name_the_first(self):
+        # An old reader keeps the failed commit in the WAL.
+        reader = sqlite3.connect(self.db)
+        self.addCleanup(reader.close)
+        reader.executescript("BEGIN; SELECT * FROM state")
+        self.app.execute("CREATE TABLE newer(x)")
+        done = self.run_cli("put", self.db, "t", "--lines", "-f",
+                            self.write("lines", "\na\nb\n"), env=FAILING)
+        self.assertEqual((done.returncode, done.out), (UNKNOWN, ""))
+        self.assertRegex(done.err, "(?s)whether 2 lines were.*at line 2;")
+        self.ok("show", self.crash(), re.search(r"finds (\S+)", done.err)[1])
+
     def test_contract_says_why_it_cannot(self):
         self.refused(LOCKED, "stop it first", "migrate", self.db, "--contract",
                      "--wait", "1")
