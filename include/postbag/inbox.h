@@ -201,7 +201,8 @@ struct postbag_consumer_options {
 
 /**
  * Set one consumer's options, after its postbag_on() and before postbag_start()
- * or the first postbag_step().  The last call wins.
+ * or the first postbag_step().  The last call wins.  It also replaces the options
+ * from a configuration file, and logs a warning if it drops one.
  * @param options  copied
  * @return POSTBAG_OK, or with the options unchanged: EINVAL (the log says why),
  *         ENOTFOUND (unknown consumer), ESTATE (running), EVERSION, ENOMEM

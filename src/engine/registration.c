@@ -101,6 +101,16 @@ int postbag_on_versions(struct postbag *p, const char *consumer,
     return err;
 }
 
+static int drops_option(
+    const struct consumer *who, const struct postbag_consumer_options *o)
+{
+    return (who->identity != NULL && o->identity == NULL) ||
+           (who->no_identity != NULL && o->no_identity == NULL) ||
+           (who->reply_topic != NULL && o->reply_topic == NULL) ||
+           (who->reply_priority != 0 && o->reply_priority == 0) ||
+           (who->max_attempts != 0 && o->max_attempts == 0);
+}
+
 int postbag_on_options(struct postbag *p, const char *consumer,
     const struct postbag_consumer_options *options)
 {
@@ -119,6 +129,12 @@ int postbag_on_options(struct postbag *p, const char *consumer,
     who = postbag__consumers_find(&p->consumers, consumer);
     if (who == NULL)
         return POSTBAG_ENOTFOUND;
+    if (drops_option(who, &mine))
+        postbag__log(&p->engine.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "consumer %s: postbag_on_options drops earlier options; repeat the "
+            "file's identity, no_identity, reply_topic, reply_priority and "
+            "max_attempts in the call",
+            consumer);
     err = postbag__consumer_set_options(who, &mine, &why);
     if (err != POSTBAG_OK)
         postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",

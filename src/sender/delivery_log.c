@@ -151,6 +151,29 @@ void postbag__delivery_log_refusal(
             "the broker refused a message on %s", d->refusal);
 }
 
+/* Counts a message that gets no receipt, and logs the first.  Replies and messages to
+ * a cloud's services are not logged, because the back end is not meant to get them. */
+static void note_exempt(struct delivery_log *d, int64_t seq, int64_t now_us)
+{
+    struct sender_context *ctx = d->ctx;
+    char topic[100];
+
+    (void)postbag__meter_count(&ctx->shared->meter.receipts_exempt, now_us);
+    if (d->has_logged_exempt ||
+        SQL_FIND(ctx->db,
+            "SELECT 1 FROM outbox WHERE seq = ?1 AND topic NOT GLOB '$*'"
+            " AND NOT instr(ifnull(headers, ''), '\"causationid\"')",
+            SQL_INT(seq)) != 1)
+        return;
+    d->has_logged_exempt = 1;
+    int err = read_topic(ctx, seq, topic, sizeof(topic));
+    postbag__log(ctx->log, POSTBAG_LOG_NOTICE, err,
+        "a message on %s gets no receipt, so the broker can lose it; use a "
+        "topic "
+        "in receipt_topics and not in raw_topics",
+        topic);
+}
+
 void postbag__delivery_log_attempt(struct delivery_log *d,
     const struct slot *slot, const struct settled *result, int64_t now_us)
 {
@@ -165,7 +188,7 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
         postbag__meter_observe(&m->put_to_puback, slot->waited_ms + took_ms);
     if (result->err == POSTBAG_OK && !slot->needs_receipt &&
         sender_uses_receipts(ctx))
-        (void)postbag__meter_count(&m->receipts_exempt, now_us);
+        note_exempt(d, slot->seq, now_us);
     if (result->err == POSTBAG_EREFUSED)
         postbag__delivery_log_refusal(d, slot->seq, result->reason, now_us);
     if (!ctx->config->log_attempts)

@@ -15,6 +15,7 @@ enum loss { LOSS_DEAD, LOSS_TRIMMED, LOSS_EXPIRED, LOSS_DAMAGED, LOSS_KINDS };
 struct delivery_log {
     struct sender_context *ctx;
     uint32_t unlogged[LOSS_KINDS];
+    int has_logged_exempt; /* a message without a receipt was logged */
     int64_t refusal_us;
     struct log_limit dead_limit, expired_limit, refusal_limit, topic_limit;
     char last_dead[160]; /* error of the latest dead message */

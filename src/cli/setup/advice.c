@@ -33,6 +33,10 @@ static const char cost_of_remote[] =
     "  10 s, and 69 kB instead of 48 for one every minute. Bursts cost less.\n"
     "- Traffic: a full resend of those messages takes about 21 MB.";
 
+static const char risk_without_remote[] =
+    "\nRestoring a server backup will lose the messages since that backup. To "
+    "prevent\nthat, remove the new file and run setup with --remote.";
+
 static int is_plain(const char *text)
 {
     return text[strspn(text, UNIT_CHARACTERS "/")] == '\0';
@@ -285,8 +289,7 @@ void advice_all(const struct plan *p)
             "remove the # before the three\nreceipt options in %s, and restart "
             "the relay.\n",
             p->config);
-    if (p->is_remote)
-        (void)puts(cost_of_remote);
+    (void)puts(p->is_remote ? cost_of_remote : risk_without_remote);
     advice_acl(p);
     advise_of_start(p);
 }

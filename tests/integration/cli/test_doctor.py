@@ -5,6 +5,7 @@ import json
 import os
 import sqlite3
 import struct
+import tempfile
 import unittest
 
 from harness import ERROR, NOT_FOUND, OK, UNSOUND, CliTest
@@ -50,6 +51,18 @@ class Doctor(CliTest):
         self.assertEqual(report["page_bytes"], 4096)
         self.assertTrue(report["verify"]["sound"])
         self.assertEqual(self.run_cli("doctor", self.db).err, "")
+
+    def test_doctor_warns_only_if_all_users_can_read_the_database(self):
+        with tempfile.TemporaryDirectory(dir="/tmp") as top:
+            db = f"{top}/data/gw.db"
+            os.mkdir(f"{top}/data")
+            self.ok("init", db)
+            os.symlink(db, self.new)
+            for private in (None, top, f"{top}/data", db):
+                for path in (top, f"{top}/data", db):
+                    os.chmod(path, 0o750 if path == private else 0o755)
+                self.assertEqual("chmod o=" in self.ok("doctor", self.new),
+                                 private is None, private)
 
     def test_doctor_of_a_damaged_one_ends_as_verify(self):
         self.spoil()

@@ -185,6 +185,13 @@ class File(SetupCase):
             self.assertRegex(out, f"receipt_s = {interval},.* {mb} MB a month")
             self.assertIn("A longer receipt_s", out)
 
+    def test_setup_says_what_a_restore_loses_without_the_remote_flag(self):
+        for flags in ([], ["--receipts"], ["--remote"]):
+            self.ini = self.path(f"with{flags}.ini")
+            out = self.setup("--name", "gw1", *flags)
+            self.assertEqual("run setup with --remote" in out,
+                             flags != ["--remote"], out)
+
     def test_commented_out_keep_s_option_is_valid_once_uncommented(self):
         self.setup("--name", "gw1", "--receipts")
         self.assertNotIn("keep_s", options(self.text()))

@@ -430,6 +430,29 @@ CASE(test_two_replies_warn_although_the_consumers_identify_commands_differently)
     assert_int_equal(times_logged(BOTH), 1);
 }
 
+CASE(test_options_that_drop_an_earlier_option_warn)
+{
+    const struct postbag_consumer_options only[] = {
+        {.struct_size = sizeof(only[0]), .identity = "id"},
+        {.struct_size = sizeof(only[0]), .no_identity = "dead"},
+        {.struct_size = sizeof(only[0]), .reply_topic = "res"},
+        {.struct_size = sizeof(only[0]), .reply_priority = 1},
+        {.struct_size = sizeof(only[0]), .max_attempts = 2}};
+    const struct postbag_consumer_options none = {.struct_size = sizeof(none)};
+
+    open_overlapping(d, reply);
+    for (size_t i = 0; i < COUNT(only); i++) {
+        struct postbag_consumer_options more = only[i];
+
+        more.has_outside_effect = 1;
+        assert_ok(postbag_on_options(d->p, "special", &only[i]));
+        assert_ok(postbag_on_options(d->p, "special", &more));
+        assert_int_equal(times_logged("drops earlier options"), i);
+        assert_ok(postbag_on_options(d->p, "special", &none));
+        assert_int_equal(times_logged("max_attempts in the call"), i + 1);
+    }
+}
+
 CASE(test_late_answer_by_plain_sql_warns)
 {
     open_overlapping(d, NULL);
