@@ -226,8 +226,9 @@ struct postbag_database {
     /** The part of inbox_dead that are the back end's requests to the consumer
         "postbag".  They need no action. */
     int64_t inbox_dead_requests;
-    /** The other dead commands that need no action: they were rejected, and their
-        reply was queued. */
+    /** The other dead commands that need no action: their reply was queued, and they
+        were rejected or expired untried.  Expired ones need action while three of
+        their consumer's last ten commands have expired. */
     int64_t inbox_answered;
 };
 

@@ -54,7 +54,7 @@ groups:
         annotations:
           summary: Messages are dead and no longer retried; see postbag dead ls
 
-      # A rejection that was answered is dead too, but is no finding.
+      # An answered rejection or rare expiry is dead too, but is no finding.
       - alert: PostbagInboxQuarantine
         expr: >-
           sum without (consumer, state) (postbag_inbox_commands{state="dead"}) > 0

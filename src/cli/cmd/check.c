@@ -261,7 +261,7 @@ static void check_all(struct check *c)
         AS_BYTES(d->max_payload));
     GRADE(c, ram, is_in_ram_by_mistake(s->dests),
         "the database is in RAM: a reboot loses queued messages");
-    /* Answered rejections count only towards a threshold that the user has set.
+    /* Answered commands count only towards a threshold that the user has set.
      * Dead requests from the server never count. */
     c->bounds.inbox.warn += s->args->warn_dead == 0 ? d->inbox_answered : 0;
     c->bounds.inbox.crit += s->args->crit_dead == 0 ? d->inbox_answered : 0;

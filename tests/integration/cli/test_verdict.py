@@ -22,6 +22,9 @@ STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
 
 
 class Verdict(RelayCase):
+    ANSWERS = ("reply_topics = gw/res\nreply_dead = 1\n"
+               "[consumer a]\nfilter = gw/cmd\nexec = /bin/echo done\n")
+
     def setUp(self):
         super().setUp()
         self.port = self.strict_broker().port
@@ -60,6 +63,14 @@ class Verdict(RelayCase):
         subprocess.run(
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.port), "-q",
              "1", "-t", "gw/cmd", "-l"], input=lines, check=True)
+
+    def ask(self, command_id, *options):
+        self.wait_for_status(inbound="up")
+        subprocess.run(
+            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.port), "-q",
+             "1", "-V", "5", "-t", "gw/cmd", "-n", "-D", "publish",
+             "response-topic", "gw/res", "-D", "publish", "user-property",
+             "id", command_id, *options], check=True)
 
     def put_old(self, topic):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
@@ -134,6 +145,31 @@ class Verdict(RelayCase):
         self.put("gw/t", "x")
         self.start("receipt_topic = gw/r\nraw_topics = gw/raw\n")
         self.wait_for_status(delivered=2, unconfirmed=1, receipts_exempt=1)
+
+    def test_relay_logs_the_first_message_that_gets_no_receipt(self):
+        self.put("gw/data/a", "x")
+        relay = self.start("receipt_topic = gw/r\nreceipt_topics = gw/data/#\n"
+                           + self.ANSWERS)
+        self.ask("1")
+        self.wait_for_status(delivered=2, receipts_exempt=1)
+        self.assertNotIn("no receipt, so", relay.log_text())
+        self.put("gw/sale", "x")
+        self.put("gw/other", "x")
+        self.wait_for_status(receipts_exempt=3)
+        self.assertEqual(re.findall(r"(\S+) gets no receipt, .*receipt_topics",
+                                    relay.log_text()), ["gw/sale"])
+        self.assertEqual(self.check(), {})
+
+    def test_late_commands_are_a_problem_only_if_they_repeat(self):
+        relay = self.start(self.ANSWERS)
+        for ids, problems in (("ab", {}), ("c", {"inbox": "WARNING"})):
+            for one in ids:
+                self.ask(one, "-D", "publish", "user-property", "expirytime",
+                         "2021-01-01T00:00:00Z")
+            self.wait_for_status(commands_expired=len(ids))
+            relay.stop()
+            relay = self.start(self.ANSWERS)  # It sends a new health message.
+            self.all_say(**problems)
 
     def test_relay_warns_about_reused_ids_and_replies_that_need_receipts(self):
         # A redelivered command causes no warning. The long wait for the write

@@ -304,6 +304,105 @@ CASE(test_only_the_handlers_own_rejections_need_no_action)
     assert_int_equal(counts.inbox_answered, 2);
 }
 
+/* ---- expired commands ---- */
+
+/* Lets a command expire, after `change` has set its other columns. */
+static void expire(
+    struct engine_fixture *d, const char *response_topic, const char *change)
+{
+    static int count;
+    char buffer[200];
+
+    (void)snprintf(buffer, sizeof(buffer), "late %d", ++count);
+    const struct postbag_property id = {"id", buffer};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .response_topic = response_topic,
+        .properties = &id,
+        .property_count = 1};
+
+    assert_ok(deliver_frame(d, &f));
+    (void)snprintf(buffer, sizeof(buffer),
+        "UPDATE inbox SET %s, expires_ms = 1, mono_ms = 1 WHERE state = 'due'",
+        change);
+    assert_int_equal(sqlite3_exec(d->t.app, buffer, NULL, NULL, NULL), 0);
+    work_all(d);
+}
+
+static int64_t needing_action(struct engine_fixture *d)
+{
+    struct postbag_database counts = {0};
+
+    step_ms(d, 1000);
+    assert_ok(postbag__dead_commands_read(&d->p->engine.db, &counts));
+    assert_int_equal(counts.inbox_expired, counts.inbox_dead);
+    return counts.inbox_dead - counts.inbox_answered;
+}
+
+static void open_for_expiry(struct engine_fixture *d)
+{
+    text = "";
+    d->c.max_attempts = 5;
+    open_logged(d);
+    assert_ok(postbag_on(d->p, "other", "other/#", replies, d));
+    assert_ok(postbag_on(d->p, "a", "cmd/#", replies, d));
+    step_ms(d, 2000);
+}
+
+static void ask_often(struct engine_fixture *d, const char *topic, int count)
+{
+    while (count-- > 0)
+        ask(d, topic, NULL);
+}
+
+CASE(test_expired_command_needs_action_if_it_was_tried_or_got_no_reply)
+{
+    static const char *const cases[][2] = {{"res/1", "attempts = 0"},
+        {NULL, "attempts = 0"}, {"forbidden", "attempts = 0"},
+        {"res/1", "attempts = 1"}, {"res/1", "error = '" INBOX_CRASHED "'"}};
+
+    open_for_expiry(d);
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        expire(d, cases[i][0], cases[i][1]);
+        assert_int_equal(needing_action(d), i);
+        ask_often(d, "cmd/a", 4);
+    }
+}
+
+CASE(test_expiries_need_action_while_three_are_among_a_consumers_last_ten)
+{
+    open_for_expiry(d);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(needing_action(d), 0);
+        expire(d, "res/1", "attempts = 0");
+        ask_often(d, "other/a", 10);
+    }
+    ask_often(d, "cmd/a", 7);
+    assert_int_equal(
+        sqlite3_exec(d->t.app,
+            "INSERT INTO inbox(consumer, id, state, error, received_ms)"
+            " VALUES ('a', 'unseen', 'done', 'withdrawn', 1)",
+            NULL, NULL, NULL),
+        0);
+    assert_int_equal(needing_action(d), 3);
+    ask_often(d, "cmd/a", 1);
+    assert_int_equal(needing_action(d), 0);
+}
+
+CASE(test_old_expiries_do_not_add_up_once_the_commands_between_are_deleted)
+{
+    open_for_expiry(d);
+    expire(d, "res/1", "attempts = 0");
+    assert_int_equal(
+        sqlite3_exec(d->t.app,
+            "INSERT INTO inbox(arrival, consumer, id, state, received_ms)"
+            " VALUES (1001, 'a', 'later', 'done', 1)",
+            NULL, NULL, NULL),
+        0);
+    expire(d, "res/1", "attempts = 0");
+    expire(d, "res/1", "attempts = 0");
+    assert_int_equal(needing_action(d), 0);
+}
+
 CASE(test_rejection_stays_within_the_buffer_of_a_hand_made_command)
 {
     char bytes[POSTBAG_REASON_MAX + 2];
