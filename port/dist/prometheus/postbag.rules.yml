@@ -69,7 +69,7 @@ groups:
         expr: >-
           postbag_connected == 0
           or (up == 0 and on (job, instance) last_over_time(postbag_build_info[7d]))
-        for: 10m
+        for: 10m  # if devices are often away, exceed the longest usual absence
         labels: {severity: critical}
         annotations:
           summary: The relay is not connected to the broker, or is not running
