@@ -2,6 +2,7 @@
 /* postbag_app_open_file and postbag_app_on.  They have their own source file, so
  * that only a program that calls them links the configuration reader and the
  * inbox. */
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -211,7 +212,11 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
         (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
         return config_report(
             c, POSTBAG_EINVAL, "%s: " CONSUMER_NEEDS_CLIENT_ID, c->path);
-    return err == POSTBAG_OK ? subscribe_rest(a, &s->engine) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    /* The setup function may have changed the working directory. */
+    s->engine.db_path = sqlite3_db_filename(a->parts.db, "main");
+    return subscribe_rest(a, &s->engine);
 }
 
 /* Opens the engine, the database connection and the writer, as the configuration

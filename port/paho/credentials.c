@@ -67,8 +67,8 @@ int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
         given.password != NULL ? given.password : c->password;
     if (err == POSTBAG_OK && given.password == NULL &&
         c->password_file != NULL) {
-        err = postbag__paho_secret_read(
-            &file, "password_file", c->password_file, why);
+        err = postbag__paho_secret_read(&file, "password_file",
+            postbag__paho_config_now(t).password_file, why);
         password = (const char *)file.data;
     }
     if (err == POSTBAG_OK && username != NULL &&

@@ -242,12 +242,12 @@ void postbag__paho_validity(
     struct postbag_transport *base, int64_t *start_s, int64_t *end_s)
 {
     struct paho *t = postbag__paho_of(base);
+    const char *path = postbag__paho_config_now(t).cert_file;
     struct tls s = {0};
     postbag__paho_resolver_lock(t->resolver);
     if (postbag__paho_exit_phase() == EXIT_NONE) {
         (void)ERR_set_mark();
-        if (load_pem(&s, "cert_file", t->config.cert_file, parse_chain, NULL) ==
-                POSTBAG_OK &&
+        if (load_pem(&s, "cert_file", path, parse_chain, NULL) == POSTBAG_OK &&
             s.certificate != NULL) {
             *start_s =
                 postbag__paho_tls_seconds(X509_get0_notBefore(s.certificate));

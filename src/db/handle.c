@@ -10,6 +10,17 @@ const char *postbag__db_path(const struct db *db)
     return sqlite3_db_filename(db->handle, "main");
 }
 
+const char *postbag__absolute_path(const char *name, char out[DB_PATH_BYTES])
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+
+    return name[0] != '/' && vfs != NULL &&
+                   (vfs->xFullPathname(vfs, name, DB_PATH_BYTES, out) & 0xff) ==
+                       SQLITE_OK
+               ? out
+               : name;
+}
+
 static sqlite3_file *file_of(struct db *db, int which)
 {
     sqlite3_file *file = NULL;

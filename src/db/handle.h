@@ -127,6 +127,10 @@ enum { INDEX_CHECKSUM = 11 };
 /* Returns the absolute path of the database file, with symbolic links resolved.
  * The string is valid until the connection is closed. */
 const char *postbag__db_path(const struct db *db);
+enum { DB_PATH_BYTES = 513 }; /* for the longest path that SQLite allows */
+/* Makes a relative name absolute in `out`, as SQLite does for a database, and returns
+ * `out`.  Returns `name` if that is absolute already, or if SQLite fails. */
+const char *postbag__absolute_path(const char *name, char out[DB_PATH_BYTES]);
 
 /* 1 if the open file was moved, deleted or replaced. */
 int postbag__db_has_moved(struct db *db);

@@ -50,7 +50,7 @@ enum { LIVE_BYTES = 3712 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 struct live {
     const struct postbag_port *port;
     const char *db_path; /* borrowed */
-    char path[320];
+    char path[640];
     char last[LIVE_BYTES];
     char boot[33];
     int64_t next_us; /* earliest time for the next write */

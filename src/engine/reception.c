@@ -103,7 +103,7 @@ static int prepare(struct inbound *in, uint32_t max_payload)
 {
     const struct postbag_config *config = in->ctx->config;
     struct inbox_config c = {
-        .db_path = config->db_path,
+        .db_path = postbag__db_path(in->ctx->db),
         .port = config->port,
         .log = *in->ctx->log,
         .consumers = in->consumers,

@@ -272,6 +272,23 @@ CASE(test_sqlite_connection_uses_the_options_in_the_file)
     assert_ok(postbag_app_close(app, LONG_MS));
 }
 
+static int leave_folder(void *ctx, struct postbag_app *opened)
+{
+    (void)ctx;
+    (void)opened;
+    return chdir("/") == 0 ? POSTBAG_OK : POSTBAG_EIO;
+}
+
+CASE(test_relative_db_survives_a_chdir_in_the_setup_function)
+{
+    assert_ok(chdir(t.folder));
+    (void)snprintf(t.path, sizeof(t.path), "relative.db");
+    use(leave_folder, NULL);
+    assert_ok(open_with("", "client_id = gw7\n[consumer postbag]\n"
+                            "filter = gw/gw7/postbag/do/+"));
+    assert_ok(postbag_app_close(app, 0));
+}
+
 CASE(test_missing_configuration_file_is_reported)
 {
     assert_int_equal(

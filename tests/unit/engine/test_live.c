@@ -283,7 +283,7 @@ CASE(test_no_state_file_is_written_if_run_dir_is_none)
 
 CASE(test_run_dir_that_is_too_long_is_refused)
 {
-    char run_dir[400];
+    char run_dir[sizeof(w->live.path)];
 
     memset(run_dir, 'd', sizeof(run_dir) - 1);
     run_dir[sizeof(run_dir) - 1] = '\0';
