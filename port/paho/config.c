@@ -3,13 +3,9 @@
  * The options of postbag_paho_new: copy them, fill in the defaults and validate
  * them.  An error names the option and never shows a secret.
  */
-#include <errno.h>
-#include <limits.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "postbag/profile.h"
@@ -110,45 +106,6 @@ static int copy_struct(struct postbag_paho_config *out,
     }
     memcpy(out, in, size < sizeof(*out) ? size : sizeof(*out));
     return POSTBAG_OK;
-}
-
-/* ---- relative file names ------------------------------------------------- */
-
-static const uint16_t files[FILE_OPTIONS] = {AT(password_file), AT(ca_file),
-    AT(ca_path), AT(cert_file), AT(key_file), AT(psk_file)};
-
-static int keep_first_paths(struct paho *t, struct postbag_fault *why)
-{
-    char folder[PATH_MAX];
-    if (getcwd(folder, sizeof(folder)) == NULL)
-        return POSTBAG_OK;
-    for (size_t i = 0; i < FILE_OPTIONS; i++) {
-        const char *name = text_at(&t->config, files[i]);
-        char *path = NULL;
-        if (name != NULL && name[0] != '/' && !text_is_pkcs11(name) &&
-            asprintf(&path, "%s/%s", folder, name) < 0)
-            return postbag__paho_no_memory(why);
-        t->first_paths[i] = path;
-    }
-    return POSTBAG_OK;
-}
-
-static unsigned is_missing(const char *path)
-{
-    struct stat info;
-    return stat(path, &info) != 0 && (errno == ENOENT || errno == ENOTDIR);
-}
-
-struct postbag_paho_config postbag__paho_config_now(const struct paho *t)
-{
-    struct postbag_paho_config c = t->config;
-    for (size_t i = 0; i < FILE_OPTIONS; i++) {
-        const char *first = t->first_paths[i];
-        if (first != NULL && is_missing(text_at(&c, files[i])) &&
-            !is_missing(first))
-            memcpy((char *)&c + files[i], &first, sizeof(first));
-    }
-    return c;
 }
 
 /* ---- validation ---------------------------------------------------------- */
@@ -328,12 +285,11 @@ int postbag__paho_config_load(struct paho *t,
     int err = copy_struct(&known, in, why);
     if (err == POSTBAG_OK)
         err = copy_values(&t->config, &known, why);
+    t->first_folder = getcwd(NULL, 0);
     t->config.credentials = known.credentials;
     t->config.credentials_ctx = known.credentials_ctx;
     if (err == POSTBAG_OK)
         err = check(&t->config, &t->servers, why);
-    if (err == POSTBAG_OK)
-        err = keep_first_paths(t, why);
     if (err == POSTBAG_OK)
         set_keepalives(t, known.keepalive_s == 0);
     return err;
@@ -348,11 +304,10 @@ void postbag__paho_config_free(struct paho *t)
             postbag__paho_secret_free(
                 (char *)(uintptr_t)text_at(c, options[i].offset));
     }
-    for (size_t i = 0; i < FILE_OPTIONS; i++)
-        free(t->first_paths[i]);
     for (size_t i = 0; i < t->servers.count; i++)
         free(t->servers.list[i].assigned_id);
     free(t->servers.list);
+    free(t->first_folder);
 }
 
 /* ---- checks that postbag_open asks for ----------------------------------- */

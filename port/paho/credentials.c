@@ -67,8 +67,10 @@ int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
         given.password != NULL ? given.password : c->password;
     if (err == POSTBAG_OK && given.password == NULL &&
         c->password_file != NULL) {
+        char buffer[PATH_MAX];
         err = postbag__paho_secret_read(&file, "password_file",
-            postbag__paho_config_now(t).password_file, why);
+            postbag__paho_locate(t->first_folder, c->password_file, buffer),
+            why);
         password = (const char *)file.data;
     }
     if (err == POSTBAG_OK && username != NULL &&

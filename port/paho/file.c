@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -24,6 +25,21 @@ int postbag__paho_refuse_file(
     const char *reason = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
     return postbag__paho_refuse(
         why, POSTBAG_ELINK, "%s: %s: %s", option, path, reason);
+}
+
+static unsigned is_missing(const char *path)
+{
+    struct stat s;
+    return stat(path, &s) != 0 && (errno == ENOENT || errno == ENOTDIR);
+}
+
+const char *postbag__paho_locate(
+    const char *folder, const char *name, char buffer[PATH_MAX])
+{
+    if (folder == NULL || name[0] == '/' || !is_missing(name))
+        return name;
+    int len = snprintf(buffer, PATH_MAX, "%s/%s", folder, name);
+    return len >= PATH_MAX || is_missing(buffer) ? name : buffer;
 }
 
 /* Reads at most size bytes.  Returns 0 after a read error. */

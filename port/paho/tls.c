@@ -188,9 +188,9 @@ int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
     if (t->tls == NULL)
         return postbag__paho_no_memory(why);
     t->tls->owners = 1;
-    const struct postbag_paho_config now = postbag__paho_config_now(t);
+    t->tls->first_folder = t->first_folder;
     int err = postbag__paho_tls_load(
-        t->tls, name != NULL ? name : t->host_name, &now, why);
+        t->tls, name != NULL ? name : t->host_name, &t->config, why);
     t->certificate_name[0] = '\0';
     if (t->tls->certificate != NULL)
         (void)postbag__paho_common_name(

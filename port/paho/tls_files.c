@@ -105,8 +105,10 @@ static int load_pem(struct tls *s, const char *option, const char *path,
     parser *parse, struct postbag_fault *why)
 {
     struct bytes file;
+    char buffer[PATH_MAX];
     if (path == NULL)
         return POSTBAG_OK;
+    path = postbag__paho_locate(s->first_folder, path, buffer);
     int err = read_pem(&file, option, path, why);
     if (err != POSTBAG_OK)
         return err;
@@ -125,8 +127,10 @@ static int load_ca_path(
     struct tls *s, const char *path, struct postbag_fault *why)
 {
     struct stat place;
+    char buffer[PATH_MAX];
     if (path == NULL)
         return POSTBAG_OK;
+    path = postbag__paho_locate(s->first_folder, path, buffer);
     if (stat(path, &place) != 0)
         return postbag__paho_refuse_file(why, "ca_path", path);
     if (!S_ISDIR(place.st_mode))
@@ -242,12 +246,12 @@ void postbag__paho_validity(
     struct postbag_transport *base, int64_t *start_s, int64_t *end_s)
 {
     struct paho *t = postbag__paho_of(base);
-    const char *path = postbag__paho_config_now(t).cert_file;
-    struct tls s = {0};
+    struct tls s = {.first_folder = t->first_folder};
     postbag__paho_resolver_lock(t->resolver);
     if (postbag__paho_exit_phase() == EXIT_NONE) {
         (void)ERR_set_mark();
-        if (load_pem(&s, "cert_file", path, parse_chain, NULL) == POSTBAG_OK &&
+        if (load_pem(&s, "cert_file", t->config.cert_file, parse_chain, NULL) ==
+                POSTBAG_OK &&
             s.certificate != NULL) {
             *start_s =
                 postbag__paho_tls_seconds(X509_get0_notBefore(s.certificate));
@@ -302,9 +306,11 @@ static int load_key(struct tls *s, const struct postbag_paho_config *c,
     struct key_attempt a = {.load = parse_key,
         .option = c->key_file != NULL ? "key_file" : "cert_file",
         .pin = c->key_password};
+    char buffer[PATH_MAX];
     int err = POSTBAG_OK;
     if (!text_is_pkcs11(c->key_file)) {
-        a.path = c->key_file != NULL ? c->key_file : c->cert_file;
+        a.path = postbag__paho_locate(s->first_folder,
+            c->key_file != NULL ? c->key_file : c->cert_file, buffer);
         err = load_key_file(&a, why);
     }
 #ifdef POSTBAG_WITH_PKCS11
@@ -329,6 +335,7 @@ static int load_psk(struct tls *s, const struct postbag_paho_config *c,
     struct postbag_fault *why)
 {
     struct bytes hex;
+    char buffer[PATH_MAX];
     if (c->psk_identity == NULL)
         return POSTBAG_OK;
 #ifdef OPENSSL_NO_PSK
@@ -337,11 +344,12 @@ static int load_psk(struct tls *s, const struct postbag_paho_config *c,
 #endif
     (void)snprintf(
         s->psk_identity, sizeof(s->psk_identity), "%s", c->psk_identity);
-    int err = postbag__paho_secret_read(&hex, "psk_file", c->psk_file, why);
+    const char *path =
+        postbag__paho_locate(s->first_folder, c->psk_file, buffer);
+    int err = postbag__paho_secret_read(&hex, "psk_file", path, why);
     if (err == POSTBAG_OK && !parse_hex(s, &hex))
         err = postbag__paho_refuse(why, POSTBAG_ELINK,
-            "psk_file: %s: is not hex, or not 1 to %d bytes", c->psk_file,
-            PSK_BYTES);
+            "psk_file: %s: is not hex, or not 1 to %d bytes", path, PSK_BYTES);
     postbag__paho_bytes_free(&hex);
     return err;
 }

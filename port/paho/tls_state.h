@@ -24,7 +24,8 @@ struct tls {
     unsigned is_address; /* name is an IP address */
     X509_STORE *store;   /* trusted CAs; empty with a PSK */
     unsigned has_ca_path;
-    X509 *certificate; /* our client certificate, or NULL */
+    const char *first_folder; /* the transport's; used only while loading */
+    X509 *certificate;        /* our client certificate, or NULL */
     STACK_OF(X509) * chain;
     EVP_PKEY *key;
     int64_t own_end_s;

@@ -165,12 +165,7 @@ static int open_background_jobs(struct engine *e)
     if (err != POSTBAG_OK)
         return err;
     postbag__watch_init(&e->watch, &e->db, c->poll_ms);
-    /* The state file must not move if the firmware changes its directory. */
-    char full[DB_PATH_BYTES];
-    const char *run_dir = strcmp(c->run_dir, "none") == 0
-                              ? c->run_dir
-                              : postbag__absolute_path(c->run_dir, full);
-    err = postbag__live_open(&e->live, e->ctx.port, run_dir, path, c->dest);
+    err = postbag__live_open(&e->live, e->ctx.port, c->run_dir, path, c->dest);
     e->live.poll_ms = c->poll_ms;
     return err == POSTBAG_OK
                ? POSTBAG_OK

@@ -11,6 +11,7 @@
 #include "base/live_path.h"
 #include "base/meter.h"
 #include "base/side_file.h"
+#include "db/handle.h"
 
 enum { EVERY_US = 1000 * 1000, TROUBLE_US = 60 * 1000 * 1000 };
 enum { RATE_US = 10 * 1000 * 1000, HEARTBEAT_US = 10 * 1000 * 1000 };
@@ -19,6 +20,7 @@ int postbag__live_open(struct live *l, const struct postbag_port *port,
     const char *run_dir, const char *db_path, const char *dest)
 {
     uint8_t boot[16];
+    char full[DB_PATH_BYTES];
     int err = port->boot_id(port->ctx, boot);
 
     memset(l, 0, sizeof(*l));
@@ -29,6 +31,8 @@ int postbag__live_open(struct live *l, const struct postbag_port *port,
     if (err != POSTBAG_OK || l->is_off)
         return err;
     (void)postbag__hex_encode(l->boot, boot, sizeof(boot));
+    /* The file must not move if the firmware changes its directory. */
+    run_dir = postbag__absolute_path(run_dir, full);
     return postbag__live_path(run_dir, db_path, dest, l->path, sizeof(l->path));
 }
 
