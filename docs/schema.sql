@@ -585,6 +585,16 @@ CREATE TABLE inbox_dead_reply(arrival INTEGER PRIMARY KEY,
    status TEXT NOT NULL,
    reason TEXT) STRICT;
 
+-- Only once a relay answers the requests of a server
+
+CREATE TABLE inbox_run(dest TEXT NOT NULL,
+   epoch INTEGER NOT NULL,
+   schema_version INTEGER NOT NULL,
+   arrival INTEGER NOT NULL,
+   consumer TEXT NOT NULL,
+   filter TEXT NOT NULL,
+   keeps_ids INTEGER NOT NULL) STRICT;
+
 -- Only after a long search for a retained command
 
 CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4));

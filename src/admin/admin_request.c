@@ -10,6 +10,8 @@
 #include "base/error.h"
 #include "base/lesser.h"
 #include "inbox/arguments.h"
+#include "inbox/command_id.h"
+#include "inbox/withdrawal.h"
 #include "postbag/inbox.h"
 #include "schema/meta_keys.h"
 
@@ -18,8 +20,9 @@ enum { MOST_LISTED = 10 };
 struct request {
     struct postbag_admin *admin;
     struct dest dest;
-    const char *consumer;
-    /* The operation's one argument, as a number and as text; 0 and "" if absent. */
+    const char *consumer, *source;
+    const char *json; /* the arguments */
+    /* The operation's only argument, as a number and as text; 0 and "" if absent. */
     int64_t number;
     char text[48];
     char *reply;
@@ -189,18 +192,45 @@ static int resend(struct request *r)
     return take_reply(r, &s, err);
 }
 
+static int withdraw(struct request *r)
+{
+    static const char *const replies[] = {[WITHDRAWAL_DONE] = "withdrawn",
+        [WITHDRAWAL_STORED] = "stored",
+        [WITHDRAWAL_CHANGED] = "unknown\",\"reason\":\"changed",
+        [WITHDRAWAL_PRUNED] = "unknown\",\"reason\":\"pruned",
+        [WITHDRAWAL_UNCERTAIN] = "unknown\",\"reason\":\"identity"};
+    const struct withdrawal w = {r->dest.name, r->source, r->json,
+        postbag__moment_now(r->admin->port, r->admin->boot)};
+    /* The inbox would store a longer id as a hash. */
+    int result = SQL_FIND(r->dest.db,
+        "SELECT 1 FROM json_each(?1) WHERE key = 'id' AND ?2 <> ''"
+        " AND length(CAST(value AS BLOB)) BETWEEN 1 AND ?3"
+        " AND (SELECT count(*) FROM json_each(?1)) = 3",
+        SQL_TEXT(r->json), SQL_TEXT(r->source), SQL_INT(IDENTITY_MAX));
+
+    if (result == 0)
+        return postbag__fail(&r->dest.db->fault, POSTBAG_EINVAL,
+            "withdraw needs a source, and a command's id, topic and mark");
+    if (result < 0 || (result = postbag__withdraw(r->dest.db, &w)) < 0)
+        return result;
+    (void)snprintf(r->reply, r->size, "{\"command\":\"%s\"}", replies[result]);
+    return POSTBAG_OK;
+}
+
 /* ---- choosing the operation ---- */
 
 static const struct operation {
     const char *name;
     int (*run)(struct request *r);
-    const char *argument, *type; /* its name and JSON type; NULL: it has none */
+    const char *arguments; /* a JSON object of their JSON types */
 } operations[] = {
-    {"inspect", inspect, NULL, NULL},
-    {"requeue", requeue, NULL, NULL},
-    {"discard", discard, "id", "text"},
-    {"dismiss", dismiss, NULL, NULL},
-    {"resend", resend, "since_ms", "integer"},
+    {"inspect", inspect, "{}"},
+    {"requeue", requeue, "{}"},
+    {"discard", discard, "{\"id\":\"text\"}"},
+    {"dismiss", dismiss, "{}"},
+    {"resend", resend, "{\"since_ms\":\"integer\"}"},
+    {"withdraw", withdraw,
+        "{\"id\":\"text\",\"topic\":\"text\",\"mark\":\"text\"}"},
 };
 
 /* An unknown argument is refused, since it may be meant to narrow the request. */
@@ -208,11 +238,14 @@ static int run(struct request *r, const struct operation *o, const char *json)
 {
     struct stmt s;
     int found = SQL_SELECT(r->dest.db, &s,
-        "SELECT * FROM (SELECT max(value), count(*) n,"
-        " total(key = ?2 AND type = ?3) known FROM json_each(?1))"
-        " WHERE json_type(?1) = 'object' AND n = known AND n <= 1",
-        SQL_TEXT(json), SQL_TEXT(o->argument), SQL_TEXT(o->type));
+        "SELECT * FROM (SELECT max(given.value), count(*) n,"
+        " count(DISTINCT wanted.key) known FROM json_each(?1) given"
+        " LEFT JOIN json_each(?2) wanted"
+        " ON wanted.key = given.key AND wanted.value = given.type)"
+        " WHERE json_type(?1) = 'object' AND n = known",
+        SQL_TEXT(json), SQL_TEXT(o->arguments));
 
+    r->json = json;
     if (found == 1) {
         r->number = postbag__col_i64(&s, 0);
         (void)snprintf(
@@ -242,6 +275,7 @@ int postbag_admin_answer(struct postbag_admin *a, const char *dest,
     struct request r = {.admin = a,
         .dest = {.db = &a->db, .name = postbag__admin_dest(dest)},
         .consumer = request->consumer,
+        .source = request->source,
         .reply = reply,
         .size = POSTBAG_ANSWER_SIZE};
     struct arena json = {0};

@@ -139,6 +139,7 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
             postbag__outbound_open(&e->outbound, &e->ctx, &e->out, &e->sender);
     e->outbound.health.losses = &e->losses;
     e->inbound.values = &e->outbound.values;
+    e->outbound.health.inbound = &e->inbound;
     if (err == POSTBAG_OK)
         postbag__inbound_init(
             &e->inbound, &e->ctx, is_single ? &e->out : &e->in, consumers);

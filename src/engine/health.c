@@ -88,6 +88,23 @@ static size_t describe(
     return (size_t)(end - h->text);
 }
 
+/* Adds the member "inbox" to the payload, whose length is `len`, and returns the new
+ * length.  This can cost a commit, so it is done only for a message that is sent. */
+static size_t add_mark(struct health *h, int64_t now_us, size_t len)
+{
+    struct inbound *in = h->inbound;
+    char mark[MARK_SIZE] = "";
+
+    if (in->receiver != NULL)
+        in->ops->make_mark(&in->run, now_us, mark);
+    h->reported.has_run = in->run.number != 0;
+    if (mark[0] == '\0')
+        return len;
+    (void)snprintf(h->text + len - 1, sizeof(h->text) - len + 1,
+        ",\"inbox\":\"%s\"}", mark);
+    return strlen(h->text);
+}
+
 /* ---- one more message after a drain ---- */
 
 /* Decides whether the backlog that was just reported is watched until it drains.
@@ -148,7 +165,7 @@ static void publish(struct health *h, int64_t now_us, size_t len)
     const struct sender_status s = postbag__sender_status(h->sender);
     const struct postbag_frame frame = {.topic = h->ctx->config->health_topic,
         .payload = h->text,
-        .payload_len = len,
+        .payload_len = add_mark(h, now_us, len),
         .retain = 1};
     int err = postbag__transmit_aside(&h->sender->transmit, &frame);
 
@@ -232,12 +249,13 @@ static void take_news(struct health *h, const char *stalled)
         .is_paused = s.is_paused,
         .bulk_waits = s.bulk_waits,
         .has_held = s.held > 0,
+        .has_run = h->inbound->run.number != 0,
         .dead = s.dead,
         .stalled = stalled};
 
     if (news.connects != was->connects || news.is_paused != was->is_paused ||
         news.has_held != was->has_held || news.dead != was->dead ||
-        news.bulk_waits != was->bulk_waits ||
+        news.bulk_waits != was->bulk_waits || news.has_run > was->has_run ||
         strcmp(news.stalled, was->stalled) != 0)
         h->due_us = h->usual = 0;
     h->reported = news;

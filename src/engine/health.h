@@ -19,12 +19,13 @@
 #define POSTBAG_SRC_HEALTH_H
 
 #include "engine/findings.h"
+#include "engine/inbound.h"
 #include "sender/sender.h"
 
 #define HEALTH_WILL "{\"state\":\"offline\"}"
 
 /* HEALTH_BASE_BYTES has room for a topic in which every byte needs escaping. */
-enum { HEALTH_TOPIC_BYTES = 128, HEALTH_BASE_BYTES = 800 };
+enum { HEALTH_TOPIC_BYTES = 128, HEALTH_BASE_BYTES = 860 };
 
 /* If one of these values changes, a health message is sent without waiting for
  * health_interval_s. */
@@ -33,17 +34,19 @@ struct health_news {
      * because the broker may have replaced the retained one with our will. */
     uint32_t connects;
     int is_paused, bulk_waits, has_held;
+    int has_run; /* the inbox's mark is complete */
     int64_t dead;
     const char *stalled; /* why writes fail, or ""; a static string */
 };
 
-/* To initialise this struct, set the fields from `ctx` to `losses`, and zero the
+/* To initialise this struct, set the fields from `ctx` to `inbound`, and zero the
  * rest. */
 struct health {
     const struct engine_context *ctx;
     struct sender *sender;
     const struct link *link;
     const struct losses *losses;
+    struct inbound *inbound; /* gives the inbox's mark */
     /* When the inbound link, which receives commands, went down.  It is 0 while
      * that link is up, switched off or still starting. */
     int64_t inbound_down_ms;

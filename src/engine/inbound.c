@@ -12,6 +12,9 @@ void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     in->session.lease = ctx->lease;
     in->session.meter = &ctx->shared->meter;
     in->session.consumers = consumers;
+    in->run = (struct inbox_run){.lease = ctx->lease,
+        .consumers = consumers,
+        .identity = ctx->config->identity};
     in->polling.link = &connection->link;
     in->polling.lease = ctx->lease;
     in->polling.consumers = consumers;

@@ -15,6 +15,7 @@
 #include "engine/live.h"
 #include "engine/redelivery.h"
 #include "engine/values.h"
+#include "inbox/mark.h"
 #include "inbox/polling.h"
 #include "inbox/qos0_queue.h"
 #include "inbox/reply_queue.h"
@@ -36,6 +37,7 @@ struct inbound_ops {
     void (*flush)(struct inbound *in, int64_t now_us);
     int64_t (*deadline)(const struct inbound *in);
     void (*report)(const struct inbound *in, struct live_facts *facts);
+    void (*make_mark)(struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
     int (*start_workers)(struct worker_pool *pool);
     void (*stop_workers)(struct worker_pool *pool);
     int (*run_one)(struct worker_pool *pool, int *did_out);
@@ -49,6 +51,7 @@ struct inbound {
     const struct consumers *consumers;
     struct values *values; /* is told the topic of each command */
     struct session session;
+    struct inbox_run run;
     struct polling polling;
     struct redelivery redelivery;
     struct qos0_queue qos0;

@@ -154,6 +154,7 @@ static void close_all(struct inbound *in)
 
 static void step(struct inbound *in, enum link_change change, int64_t now_us)
 {
+    postbag__run_step(&in->run, now_us);
     postbag__session_step(&in->session, change, now_us);
     postbag__polling_step(&in->polling, change, now_us);
     postbag__redelivery_step(&in->redelivery, now_us);
@@ -180,6 +181,7 @@ static int64_t deadline(const struct inbound *in)
         return at;
     at = earlier(at, postbag__redelivery_deadline(&in->redelivery));
     at = earlier(at, postbag__two_answers_deadline(&in->two_answers));
+    at = earlier(at, postbag__run_deadline(&in->run));
     at = earlier(at, postbag__polling_deadline(&in->polling));
     return earlier(at, postbag__session_deadline(&in->session));
 }
@@ -220,6 +222,7 @@ void postbag__reception_install(struct inbound *in)
         .flush = flush,
         .deadline = deadline,
         .report = report,
+        .make_mark = postbag__mark_make,
         .start_workers = postbag__worker_pool_start,
         .stop_workers = postbag__worker_pool_stop,
         .run_one = postbag__worker_pool_run_one,

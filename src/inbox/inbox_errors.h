@@ -11,6 +11,7 @@
  *   its Message Expiry passed           dead   INBOX_EXPIRED...
  *   it arrived without a usable id      dead   INBOX_NO_ID...
  *   an operator discarded it            done   INBOX_DISCARDED
+ *   the server withdrew it unseen       done   INBOX_WITHDRAWN
  *   dropped, as too many were dead      done   INBOX_DROPPED + its old error
  *   its reply was deleted (disk full)   done   INBOX_REPLY_DELETED
  *   its reply was sent, but not stored  done   INBOX_REPLY_TOO_LARGE
@@ -61,6 +62,8 @@ static inline int inbox_error_is_no_id(const char *error)
  * inbox_discarded.  SQLite uses that index only if the query has the same
  * condition. */
 #define INBOX_IS_DISCARDED "state = 'done' AND error = '" INBOX_DISCARDED "'"
+
+#define INBOX_WITHDRAWN "withdrawn"
 
 #define INBOX_DROPPED "dropped: "
 

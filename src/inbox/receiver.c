@@ -6,7 +6,7 @@
  * A frame becomes one row for each consumer that it matches.  All its rows are
  * stored in one transaction with synchronous=FULL, and only then may the frame be
  * acknowledged.  The steps are:
- * 1. BEGIN IMMEDIATE.
+ * 1. BEGIN IMMEDIATE.  A withdrawn command (withdrawal.h) only gets its reply.
  * 2. For each consumer: decode the frame (decoder.h), check the key's version, and
  *    insert the row unless it is a duplicate (duplicates.h).
  * 3. COMMIT, log any warnings, and wake the workers.
@@ -37,6 +37,7 @@
 #include "inbox/reply.h"
 #include "inbox/retained.h"
 #include "inbox/versions/versions.h"
+#include "inbox/withdrawal.h"
 
 #define CONFLICT "its id came before with other content"
 
@@ -371,8 +372,15 @@ static int store_all(
     struct receiver *r, const struct postbag_frame *f, struct tally *t)
 {
     const struct consumers *c = r->config.consumers;
-    int err = postbag__inbox_fill(&r->db, &t->before);
+    struct inbox_arrival late = r->decoder.arrival;
+    int err = postbag__withdrawal_find(&r->db, r->decoder.frame, &late);
 
+    if (err == 1) {
+        t->duplicates++;
+        return answer_again(r, &late);
+    }
+    if (err == POSTBAG_OK)
+        err = postbag__inbox_fill(&r->db, &t->before);
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         if (!is_for(r, &c->list[i], f->topic))
             continue;

@@ -64,6 +64,12 @@
     " dead_ms INTEGER NOT NULL, reply_id BLOB NOT NULL," \
     " status TEXT NOT NULL, reason TEXT) STRICT"
 
+#define CREATE_INBOX_RUN \
+    "CREATE TABLE IF NOT EXISTS main.inbox_run(dest TEXT NOT NULL," \
+    " epoch INTEGER NOT NULL, schema_version INTEGER NOT NULL," \
+    " arrival INTEGER NOT NULL, consumer TEXT NOT NULL, filter TEXT NOT NULL," \
+    " keeps_ids INTEGER NOT NULL) STRICT"
+
 #define CREATE_INBOX_CONTENT \
     "CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4))"
 

@@ -48,6 +48,8 @@ static const struct {
         "after a reply had to wait for a relay or for room"},
     {"inbox_dead_reply", CREATE_INBOX_DEAD_REPLY,
         "after a reply to a dead command"},
+    {"inbox_run", CREATE_INBOX_RUN,
+        "once a relay answers the requests of a server"},
     {"inbox_content", CREATE_INBOX_CONTENT,
         "after a long search for a retained command"},
 };

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: MIT */
+/* See mark.h. */
+#include "inbox/mark.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/config.h"
+#include "db/db.h"
+#include "schema/on_demand_sql.h"
+
+enum { KEPT_RUNS = 256, RETRY_US = 1000 * 1000 };
+
+static int answers_requests(const struct consumers *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (strcmp(c->list[i].name, REQUEST_CONSUMER) == 0)
+            return 1;
+    return 0;
+}
+
+/* Returns 1 if this value of the option `identity` takes a CloudEvent's own id in
+ * both of its forms.  Any other list might first find an id in the payload. */
+static int keeps_ids(const char *identity)
+{
+    return strcmp(identity, "id") == 0 ||
+           strcmp(identity, "cloudevents") == 0 ||
+           strcmp(identity, postbag__config_default("identity")) == 0;
+}
+
+static int add_rows(const struct inbox_run *r)
+{
+    const struct lease *l = r->lease;
+    /* The other two tables would end the run if they appeared later. */
+    int err = postbag__exec(l->db,
+        CREATE_INBOX_RUN ";" CREATE_INBOX_REPLY ";" CREATE_INBOX_DEAD_REPLY);
+
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(l->db,
+            "DELETE FROM main.inbox_run WHERE schema_version <> " MARK_SCHEMA
+            " OR dest = ?1 AND epoch NOT BETWEEN ?2 - ?3 AND ?2 - 1",
+            SQL_TEXT(l->dest), SQL_INT(l->epoch), SQL_INT(KEPT_RUNS));
+    for (size_t i = 0; i < r->consumers->count && err == POSTBAG_OK; i++) {
+        const struct consumer *who = &r->consumers->list[i];
+
+        /* The random rowid always has ten hex digits. */
+        err = SQL_RUN(l->db,
+            "INSERT INTO main.inbox_run(rowid, dest, epoch, schema_version,"
+            " arrival, consumer, filter, keeps_ids)"
+            " VALUES (random() & 0xffffffffff | 0x1000000000, ?1, ?2,"
+            " " MARK_SCHEMA ", " MARK_ARRIVAL ", ?3, ?4, ?5)",
+            SQL_TEXT(l->dest), SQL_INT(l->epoch), SQL_TEXT(who->name),
+            SQL_TEXT(who->filter),
+            SQL_INT(keeps_ids(who->identity ? who->identity : r->identity)));
+    }
+    return err;
+}
+
+/* The commit is synced, because the server will rely on the run. */
+static void begin_run(struct inbox_run *r, int64_t now_us)
+{
+    int err = postbag__lease_begin(r->lease, DB_FULL);
+    int64_t number = 0;
+
+    if (err == POSTBAG_OK) {
+        err = add_rows(r);
+        number = postbag__last_rowid(r->lease->db);
+        err = postbag__lease_end(r->lease, err);
+    }
+    r->number = err == POSTBAG_OK ? number : 0;
+    r->epoch = err == POSTBAG_EBUSY ? 0 : r->lease->epoch;
+    r->retry_us = now_us + (err == POSTBAG_EBUSY ? RETRY_US : 0);
+}
+
+void postbag__run_step(struct inbox_run *r, int64_t now_us)
+{
+    if (now_us < postbag__run_deadline(r))
+        return;
+    r->epoch = r->lease->epoch;
+    if (answers_requests(r->consumers))
+        begin_run(r, now_us);
+}
+
+int64_t postbag__run_deadline(const struct inbox_run *r)
+{
+    return r->epoch == r->lease->epoch ? INT64_MAX : r->retry_us;
+}
+
+/* Returns 1 if the run counts.  Otherwise `out` stays as it is. */
+static int read_mark(const struct inbox_run *r, char out[MARK_SIZE])
+{
+    struct stmt s;
+
+    if (!postbag__has_column(r->lease->db, "inbox_run", "epoch"))
+        return 0;
+    int found = SQL_SELECT(r->lease->db, &s,
+        "SELECT " MARK_STREAM " || " MARK_RUN " || " MARK_ARRIVAL
+        " FROM main.inbox_run WHERE rowid = ?1 AND epoch = ?2"
+        " AND schema_version = " MARK_SCHEMA,
+        SQL_INT(r->number), SQL_INT(r->lease->epoch));
+    if (found == 1)
+        (void)snprintf(out, MARK_SIZE, "%s", postbag__col_string(&s, 0));
+    postbag__finish(&s);
+    return found;
+}
+
+void postbag__mark_make(
+    struct inbox_run *r, int64_t now_us, char out[MARK_SIZE])
+{
+    struct stmt s;
+
+    out[0] = '\0';
+    if (!answers_requests(r->consumers))
+        return;
+    if (SQL_SELECT(r->lease->db, &s, "SELECT " MARK_STREAM) == 1)
+        (void)snprintf(out, MARK_SIZE, "%s", postbag__col_string(&s, 0));
+    postbag__finish(&s);
+    if (read_mark(r, out) != 0)
+        return;
+    begin_run(r, now_us);
+    (void)read_mark(r, out);
+}

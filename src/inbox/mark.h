@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Records the relay's runs, and makes the inbox's *mark* for the health message.
+ * withdrawal.h explains what a mark proves.  Runs on the engine's thread.
+ *
+ * A *run* begins when a relay acquires the lease, and again after a change of the
+ * schema.  It has a row in the table inbox_run for each consumer.  Only a relay that
+ * answers the server's requests records runs.
+ */
+#ifndef POSTBAG_SRC_INBOX_MARK_H
+#define POSTBAG_SRC_INBOX_MARK_H
+
+#include "inbox/consumers.h"
+#include "outbox/lease.h"
+#include "schema/meta_keys.h"
+
+/* The consumer of the server's requests. */
+#define REQUEST_CONSUMER "postbag"
+
+/* A mark is STREAM-RUN-ARRIVAL.  These are the SQL for its parts.  MARK_RUN needs a
+ * row of inbox_run, and includes both hyphens. */
+#define MARK_STREAM \
+    "(SELECT lower(hex(substr(value, 1, 3))) FROM main.outbox_meta" \
+    " WHERE key = '" META_STREAM "')"
+#define MARK_RUN "printf('-%x-', inbox_run.rowid)"
+#define MARK_ARRIVAL "(SELECT ifnull(max(arrival), 0) FROM main.inbox)"
+/* A run counts only while the schema is unchanged. */
+#define MARK_SCHEMA "(SELECT schema_version FROM pragma_schema_version)"
+
+enum { MARK_SIZE = 40 };
+
+/* Set the first three fields, all borrowed, and zero the rest. */
+struct inbox_run {
+    struct lease *lease;
+    const struct consumers *consumers;
+    const char *identity; /* the option */
+
+    int64_t epoch;    /* of the lease for which no further attempt is due */
+    int64_t retry_us; /* the earliest time for the next attempt */
+    int64_t number;   /* a rowid of the present run, or 0 if it is not stored */
+};
+
+/* Stores a run once for each lease.  If the disk is full, the relay goes on without
+ * a run. */
+void postbag__run_step(struct inbox_run *r, int64_t now_us);
+int64_t postbag__run_deadline(const struct inbox_run *r);
+
+/* Writes the present mark, and first begins a new run if necessary.  Writes only the
+ * stream if that fails, and "" if the relay answers no requests. */
+void postbag__mark_make(
+    struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
+
+#endif

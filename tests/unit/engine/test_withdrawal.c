@@ -1,0 +1,455 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests the proof that a command has never arrived.  The transport and the clock are
+ * mocks.  No handler replies, so the witness file notices none of the restores. */
+#include "command_fixture.h"
+
+#include "postbag/admin.h"
+
+#define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
+#define WITHDRAWN "{\"command\":\"withdrawn\"}"
+#define STORED "{\"command\":\"stored\"}"
+#define UNKNOWN(why) "{\"command\":\"unknown\",\"reason\":\"" why "\"}"
+
+/* The member `inbox` of the last health message, and the server's copy of it. */
+static char reported[64], mark[64];
+
+static void read_report(void *ctx, const struct fake_sent *s)
+{
+    char text[2000];
+
+    (void)ctx;
+    if (strcmp(s->topic, "health") != 0)
+        return;
+    (void)snprintf(text, sizeof(text), "%.*s", (int)s->frame->payload_len,
+        (const char *)s->frame->payload);
+    const char *at = strstr(text, "\"inbox\":\"");
+    at = at == NULL ? "" : at + strlen("\"inbox\":\"");
+    (void)snprintf(
+        reported, sizeof(reported), "%.*s", (int)strcspn(at, "\""), at);
+}
+
+static void stop_relay(struct engine_fixture *d)
+{
+    postbag_close(d->p);
+    d->p = NULL;
+    d->destroyed = 0;
+    d->out = fake_transport_new();
+    d->out->destroyed = &d->destroyed;
+    d->out->auto_settle = 1;
+    d->c.transport = &d->out->base;
+}
+
+/* Opens a relay with one consumer of commands.  Without requests, it records no run,
+ * like an earlier release. */
+static void open_as(struct engine_fixture *d, const char *name,
+    const char *filter, int has_requests)
+{
+    if (d->p != NULL)
+        stop_relay(d);
+    d->c.health_topic = "health";
+    d->c.reply_topics = "res";
+    d->out->on_send = read_report;
+    reported[0] = '\0';
+    open_logged(d);
+    assert_ok(postbag_on(d->p, name, filter, handle, d));
+    if (has_requests)
+        assert_ok(postbag_on(d->p, "postbag", "do/+", handle, d));
+}
+
+static void start_as(struct engine_fixture *d, const char *name,
+    const char *filter, int has_requests)
+{
+    open_as(d, name, filter, has_requests);
+    step_ms(d, 10000);
+}
+
+static void start(struct engine_fixture *d)
+{
+    start_as(d, "a", "cmd/#", 1);
+}
+
+static void note_mark(void)
+{
+    memcpy(mark, reported, sizeof(mark));
+}
+
+static void start_and_mark(struct engine_fixture *d)
+{
+    start(d);
+    note_mark();
+}
+
+static void await_report(struct engine_fixture *d)
+{
+    size_t before = fake_count(d->out, "health");
+
+    while (fake_count(d->out, "health") == before)
+        step_ms(d, 60000);
+}
+
+static void arrive_from(
+    struct engine_fixture *d, const char *source, const char *id)
+{
+    const struct postbag_property properties[] = {
+        {"id", id}, {"source", source}};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = "{\"order\":7}",
+        .payload_len = 11,
+        .properties = properties,
+        .property_count = source == NULL ? 0 : 2,
+        .response_topic = "res"};
+
+    assert_ok(deliver_frame(d, &f));
+    work_all(d);
+}
+
+static void arrive(struct engine_fixture *d, const char *id)
+{
+    arrive_from(d, "server", id);
+}
+
+static const char *ask(struct engine_fixture *d, const char *json)
+{
+    static char reply[POSTBAG_ANSWER_SIZE];
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = d->t.path,
+        .port = &d->sim.port,
+        .writable = 1};
+    const struct postbag_command request = {.struct_size = sizeof(request),
+        .consumer = "postbag",
+        .source = "server",
+        .topic = "do/withdraw",
+        .payload = json,
+        .payload_len = strlen(json)};
+    struct postbag_admin *a;
+
+    assert_ok(postbag_admin_open(&a, &config, NULL));
+    assert_ok(postbag_admin_answer(a, NULL, &request, reply));
+    postbag_admin_close(a);
+    return reply;
+}
+
+static const char *withdraw(struct engine_fixture *d, const char *id)
+{
+    char json[600];
+
+    (void)snprintf(json, sizeof(json),
+        "{\"id\":\"%s\",\"topic\":\"cmd/a\",\"mark\":\"%s\"}", id, mark);
+    return ask(d, json);
+}
+
+/* Asserts the reply for the command "x", and that it has written nothing. */
+static void assert_refused(struct engine_fixture *d, const char *reply)
+{
+    int64_t before = sql_get(d->t.app, "PRAGMA data_version");
+
+    assert_string_equal(withdraw(d, "x"), reply);
+    assert_int_equal(sql_get(d->t.app, "PRAGMA data_version"), before);
+}
+
+static void shell(struct engine_fixture *d, const char *script)
+{
+    char line[600];
+
+    (void)snprintf(line, sizeof(line), "set -e; cd %s; db=%s; %s", d->t.folder,
+        d->t.path, script);
+    assert_int_equal(system(line), 0);
+}
+
+/* Runs the script while no connection is open. */
+static void offline(struct engine_fixture *d, const char *script)
+{
+    stop_relay(d);
+    sql_run(d->t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
+    assert_ok(sqlite3_close(d->t.app));
+    shell(d, script);
+    d->t.app = tempdb_connect(&d->t);
+}
+
+#define PUT_BACK "rm -f $db-wal $db-shm; cp copy $db"
+
+static int64_t schema_version(struct engine_fixture *d)
+{
+    return sql_get(d->t.app, "PRAGMA schema_version");
+}
+
+/* ---- withdrawn ---- */
+
+CASE(test_late_copy_of_a_withdrawn_command_is_answered_and_does_not_run)
+{
+    start_and_mark(d);
+    arrive(d, "other");
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    arrive(d, "x");
+    assert_int_equal(d->handled, 1);
+    assert_string_equal(
+        sql_text(d->t.app,
+            "SELECT topic, json_extract(headers, '$.status'),"
+            " json_extract(headers, '$.causationid') FROM outbox"),
+        "res|expired|x");
+    assert_string_equal(inbox(d, "consumer, id, state, ifnull(error, '')"),
+        "a|other|done| a|x|done|withdrawn postbag|x|done|withdrawn");
+    arrive_from(d, "another sender", "x");
+    assert_int_equal(d->handled, 2);
+    step_ms(d, 5000);
+    assert_int_equal(times_logged("answered"), 0);
+    assert_int_equal(times_logged("without a reply"), 0);
+}
+
+CASE(test_withdrawal_holds_for_a_later_consumer_with_another_identity)
+{
+    start_and_mark(d);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    d->c.identity = "json:$.order";
+    start_as(d, "renamed", "cmd/+", 0);
+    arrive(d, "x");
+    assert_int_equal(d->handled, 0);
+}
+
+CASE(test_withdrawal_holds_for_a_structured_copy)
+{
+    start_and_mark(d);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    start_as(d, "renamed", "cmd/+", 1);
+    assert_ok(deliver(d, "cmd/a",
+        "{\"specversion\":\"1.0\",\"id\":\"x\",\"source\":\"server\","
+        "\"type\":\"t\",\"data\":1}"));
+    work_all(d);
+    assert_int_equal(d->handled, 0);
+}
+
+CASE(test_mark_outlasts_restarts_replies_and_other_withdrawals)
+{
+    start_and_mark(d);
+    for (int i = 0; i < 3; i++) {
+        arrive(d, (const char[]){(char)('0' + i), '\0'});
+        start(d);
+    }
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    arrive(d, "x");
+    assert_string_equal(withdraw(d, "y"), WITHDRAWN);
+}
+
+/* ---- stored ---- */
+
+CASE(test_command_is_stored_in_any_state_and_for_a_removed_consumer)
+{
+    start_and_mark(d);
+    arrive(d, "x");
+    start_as(d, "renamed", "cmd/#", 1);
+    assert_refused(d, STORED);
+    sql_run(d->t.app, "UPDATE inbox SET state = 'dead', error = 'withdrawn'");
+    assert_refused(d, STORED);
+}
+
+/* ---- the parts of the mark ---- */
+
+CASE(test_new_stream_ends_the_mark)
+{
+    start_and_mark(d);
+    stop_relay(d);
+    sql_run(d->t.app,
+        "UPDATE outbox_meta SET value = randomblob(16) WHERE key = 'stream'");
+    start(d);
+    assert_refused(d, UNKNOWN("changed"));
+    note_mark();
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_restore_beside_the_running_relay_ends_the_mark)
+{
+    start_and_mark(d);
+    shell(d, "sqlite3 $db \"VACUUM INTO 'copy'\"");
+    arrive(d, "x");
+    shell(d, "sqlite3 $db '.restore copy'");
+    assert_refused(d, UNKNOWN("changed"));
+}
+
+/* The copy's schema_version is one higher, and so is that of the migrated file. */
+CASE(test_copy_from_before_a_migration_does_not_fit_the_later_mark)
+{
+    start(d);
+    shell(d, "sqlite3 $db \"VACUUM INTO 'copy'\"");
+    sql_run(d->t.app, "CREATE TABLE added(x)");
+    await_report(d);
+    note_mark();
+    int64_t version = schema_version(d);
+    arrive(d, "x");
+    offline(d, PUT_BACK);
+    assert_int_equal(schema_version(d), version);
+    assert_refused(d, UNKNOWN("changed"));
+    start(d);
+    assert_refused(d, UNKNOWN("changed"));
+}
+
+CASE(test_migration_begins_a_new_run_with_the_next_report)
+{
+    start_and_mark(d);
+    sql_run(d->t.app, "CREATE TABLE added(x)");
+    assert_refused(d, UNKNOWN("changed"));
+    await_report(d);
+    assert_refused(d, UNKNOWN("changed"));
+    note_mark();
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_image_from_before_the_run_does_not_fit)
+{
+    start(d);
+    offline(d, "cp $db copy");
+    start_and_mark(d);
+    arrive(d, "x");
+    offline(d, PUT_BACK);
+    start(d);
+    assert_refused(d, UNKNOWN("changed"));
+}
+
+CASE(test_sql_dump_does_not_fit_even_with_the_same_schema_version)
+{
+    start_and_mark(d);
+    int64_t version = schema_version(d);
+    shell(d, "sqlite3 $db .dump | sqlite3 copy");
+    arrive(d, "x");
+    offline(d, PUT_BACK);
+    sql_run(d->t.app, "PRAGMA schema_version = %lld", (long long)version);
+    assert_refused(d, UNKNOWN("changed"));
+}
+
+CASE(test_deleted_row_after_the_mark_ends_it_and_an_earlier_one_does_not)
+{
+    start(d);
+    arrive(d, "old");
+    await_report(d);
+    note_mark();
+    arrive(d, "x");
+    arrive(d, "newest");
+    sql_run(d->t.app, "DELETE FROM inbox WHERE id = 'old'");
+    assert_string_equal(withdraw(d, "y"), WITHDRAWN);
+    sql_run(d->t.app, "DELETE FROM inbox WHERE id = 'x'");
+    assert_refused(d, UNKNOWN("pruned"));
+}
+
+/* The command takes the number of a row whose unsynced commit was lost. */
+CASE(test_run_that_began_below_the_mark_ends_it)
+{
+    start(d);
+    arrive(d, "unsynced");
+    await_report(d);
+    note_mark();
+    sql_run(d->t.app, "DELETE FROM inbox");
+    start(d);
+    arrive(d, "x");
+    arrive(d, "newest");
+    sql_run(d->t.app, "DELETE FROM inbox WHERE id = 'x'");
+    assert_refused(d, UNKNOWN("pruned"));
+}
+
+/* ---- the command under another id ---- */
+
+CASE(test_command_that_lost_its_properties_leaves_a_doubt)
+{
+    d->c.no_identity = "unprotected";
+    start_and_mark(d);
+    arrive_from(d, NULL, NULL);
+    assert_int_equal(d->handled, 1);
+    assert_refused(d, UNKNOWN("identity"));
+}
+
+CASE(test_consumer_with_another_identity_in_any_run_leaves_a_doubt)
+{
+    start_and_mark(d);
+    d->c.identity = "id,json:$.order";
+    start(d);
+    d->c.identity = "id";
+    start(d);
+    assert_refused(d, UNKNOWN("identity"));
+    note_mark();
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_run_without_a_consumer_for_the_topic_leaves_a_doubt)
+{
+    start_and_mark(d);
+    start_as(d, "a", "cmd/b", 1);
+    start(d);
+    assert_refused(d, UNKNOWN("identity"));
+}
+
+CASE(test_unrecorded_run_leaves_a_doubt_only_with_a_row_on_the_topic)
+{
+    start_and_mark(d);
+    d->c.identity = "json:$.order";
+    start_as(d, "a", "cmd/#", 0);
+    assert_string_equal(reported, "");
+    d->c.identity = NULL;
+    start(d);
+    assert_string_equal(withdraw(d, "y"), WITHDRAWN);
+    d->c.identity = "json:$.order";
+    start_as(d, "a", "cmd/#", 0);
+    arrive(d, "x");
+    d->c.identity = NULL;
+    start(d);
+    assert_refused(d, UNKNOWN("identity"));
+}
+
+/* ---- the cost ---- */
+
+CASE(test_idle_relay_stores_one_run_for_each_start_and_keeps_few)
+{
+    start(d);
+    sql_run(d->t.app, "UPDATE outbox_dest SET epoch = epoch + 1000");
+    start(d);
+    int64_t before = sql_get(d->t.app, "PRAGMA data_version");
+    for (int i = 0; i < 5; i++)
+        await_report(d);
+    assert_int_equal(sql_get(d->t.app, "PRAGMA data_version"), before);
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT consumer FROM inbox_run ORDER BY 1"),
+        "a postbag");
+}
+
+CASE(test_relay_without_requests_stores_no_run)
+{
+    start_as(d, "a", "cmd/#", 0);
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM sqlite_schema"
+                                       " WHERE name = 'inbox_run'"),
+        0);
+    assert_refused(d, UNKNOWN("changed"));
+}
+
+CASE(test_relay_that_cannot_store_its_run_reports_only_the_stream)
+{
+    start_and_mark(d);
+    sql_run(d->t.app, "CREATE TRIGGER no BEFORE INSERT ON inbox_run"
+                      " BEGIN SELECT RAISE(ABORT, 'no'); END");
+    start(d);
+    assert_int_equal(strlen(reported), 6);
+    assert_memory_equal(reported, mark, 6);
+    arrive(d, "x");
+    assert_int_equal(d->handled, 1);
+    note_mark();
+    assert_string_equal(withdraw(d, "y"), UNKNOWN("changed"));
+}
+
+CASE(test_bad_arguments_are_refused)
+{
+    static const char *const bad[] = {"{}", "{\"id\":\"x\"}",
+        "{\"id\":\"\",\"topic\":\"cmd/a\",\"mark\":\"m\"}",
+        "{\"id\":1,\"topic\":\"cmd/a\",\"mark\":\"m\"}",
+        "{\"id\":\"x\",\"id\":\"y\",\"mark\":\"m\"}",
+        "{\"id\":\"x\",\"topic\":\"cmd/a\",\"mark\":\"m\",\"more\":\"\"}"};
+    char id[257] = "";
+
+    start_and_mark(d);
+    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+        assert_non_null(strstr(ask(d, bad[i]), "{\"error\":\"withdraw "));
+    memset(id, 'x', sizeof(id) - 1);
+    assert_non_null(strstr(withdraw(d, id), "{\"error\":\"withdraw "));
+    assert_string_equal(inbox(d, "id"), "");
+}
+
+int main(void)
+{
+    return run_cases();
+}
