@@ -6,13 +6,15 @@ import logging
 import shutil
 import sys
 from argparse import Namespace
+from dataclasses import replace
 
 from .. import report
 from ..db.database import Database
 from ..model import Error
+from ..protocol.remote import WITHDRAW
 from ..protocol.settings_document import COMMAND_KEY, FLEET
 from ..report import plural, safe
-from ..store import commands, listing, requests
+from ..store import breaks, commands, listing, requests, withdrawals
 from ..store.listing import Selection
 from ..worker import prune
 from . import inspection, queueing, remote
@@ -57,7 +59,8 @@ def show(db: Database, args: Namespace) -> int:
 
 
 def cancel(db: Database, args: Namespace) -> int:
-    """A settings command is left alone, since a worker would replace it."""
+    """A settings command is left alone, since a worker would replace it. So
+    is a withdrawal, unless it is named, since it stops a command too."""
     if not args.all and args.id is None and args.name is None:
         raise Error("cancel needs an id, --name or --all")
     lines = []
@@ -67,6 +70,8 @@ def cancel(db: Database, args: Namespace) -> int:
             rows = _select(queue, args)
             if queue is commands.QUEUE:
                 rows = rows.where("coalesce(key, '') <> ?", COMMAND_KEY)
+            elif args.id is None and args.name is None:
+                rows = rows.where("name <> ?", WITHDRAW)
             lines += _cancel(db, rows)
             if args.delete and (
                     count := rows.where("state = 'unknown'").delete(db)):
@@ -143,18 +148,50 @@ def _explain_requests(db: Database, rows: Selection, has_id: bool) -> None:
 
 def _cancel(db: Database, rows: Selection) -> list[str]:
     """Returns the lines to print after the commit."""
-    ended = commands.cancel(db, rows.queue, rows.condition, *rows.values)
-    sent = [each for each, sends in ended if sends]
-    lines, noun = [], rows.queue.noun
+    queue = _with_doubts(db) if rows.queue is commands.QUEUE else rows.queue
+    ended = commands.cancel(db, queue, rows.condition, *rows.values)
+    sent = [each for each, state, _ in ended if state == "unknown"]
+    doubted = [each for each, state, sends in ended
+               if state == "unknown" and not sends]
+    if doubted:
+        with db.attempt():
+            withdrawals.keep(db, doubted)
+    lines, noun = [], queue.noun
+    if queue.is_in_doubt != rows.queue.is_in_doubt and len(ended) > len(sent):
+        log.warning("cannot check for a restore, before which a command may"
+                    " have been sent; that needs `init`, and this role's"
+                    " rights on postbag_seal, postbag_break,"
+                    " postbag_answering, postbag_inbox_mark and"
+                    " postbag_withdrawal")
     if unsent := len(ended) - len(sent):
         lines.append(f"Cancelled {plural(unsent, 'unsent ' + noun)}.")
     if sent:
-        lines.append(f"Cancelled {plural(len(sent), noun)} that had already"
-                     " left, and may have run or may still run:")
+        how = ("may have left before a restore" if doubted
+               else "had already left")
+        lines.append(f"Cancelled {plural(len(sent), noun)} that {how}, and may"
+                     " have run or may still run:")
         lines += [f"  {safe(each)}" for each in sent[:MAX_NAMED]]
         if len(sent) > MAX_NAMED:
             lines.append(f"  and more; see `{noun}s --state unknown`")
     return lines
+
+
+def _with_doubts(db: Database) -> commands.Queue:
+    """The queue of commands, with as much of its test for a restore as the
+    tables and the role's rights allow. No worker may have seen it yet."""
+    tests = []
+    with db.attempt():
+        if breaks.is_unrecorded(db):
+            tests.append(withdrawals.IS_OWN)
+            withdrawals.note_doubts(db)
+        db.run(f"SELECT {withdrawals.IS_IN_DOUBT} FROM postbag_command LIMIT 0")
+        return commands.QUEUE
+    for test in withdrawals.IS_RECORDED, withdrawals.PRECEDES_BREAK:
+        with db.attempt():
+            db.run(f"SELECT {test} FROM postbag_command LIMIT 0")
+            tests.append(test)
+    return replace(commands.QUEUE,
+                   is_in_doubt=f"({' OR '.join(tests) or 'false'})")
 
 
 def _count(db: Database, table: str, condition: str, gateway: str) -> int:

@@ -10,6 +10,7 @@ MAX_BYTES = 65536
 MAX_RANGES = 128
 MAX_INTEGER = 2**63 - 1
 MAX_PROBLEMS = 64
+MARK = re.compile("[0-9a-f][0-9a-f-]{0,62}")
 
 
 def members(payload: bytes) -> dict[str, Any]:
@@ -48,10 +49,12 @@ def health(given: dict[str, Any]) -> Health:
     if not (isinstance(problems, dict) and len(problems) <= MAX_PROBLEMS
             and all(re.fullmatch(r"[\w.-]{1,64}", name) for name in problems)):
         raise ValueError("problems is not an object with short names")
+    mark = given.get("inbox")
     return Health(
         True, _integer(given.get("interval_s", 0), "interval_s", most=2**31),
         _integer(given["pending"], "pending") if "pending" in given else None,
-        problems)
+        problems,
+        mark if isinstance(mark, str) and MARK.fullmatch(mark) else "")
 
 
 def _integer(value: object, name: str, least: int = 0,

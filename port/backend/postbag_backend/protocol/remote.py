@@ -17,6 +17,17 @@ COUNTS = {"resend": ("messages", "messages offered again"),
           "requeue": ("requeued", "dead messages requeued"),
           "discard": ("discarded", "held or dead messages discarded"),
           "dismiss": ("dismissed", "dead commands dismissed")}
+WITHDRAW = "withdraw"
+CANNOT_TELL = "the gateway cannot tell whether it has run"
+# What each reply to `withdraw`, or its reason, says about the command.
+VERDICTS = {
+    "withdrawn": "it never reached the gateway, and cannot run",
+    "stored": "it has reached the gateway, but no reply has come",
+    "unknown": CANNOT_TELL}
+REASONS = {
+    "changed": ", because its database was restored, replaced or migrated",
+    "pruned": ", because it no longer remembers all commands of that time",
+    "identity": ", because no consumer is sure to have stored it with its id"}
 
 
 class Outcome(NamedTuple):
@@ -43,6 +54,9 @@ def outcome(name: str, payload: bytes, now_ms: int) -> Outcome:
         return Outcome("rejected", f"the gateway reports: {given['error']}")
     if name == "inspect" and isinstance(given.get("counts"), dict):
         return Outcome("answered", "")
+    if name == WITHDRAW and (verdict := str(given.get("command"))) in VERDICTS:
+        return Outcome("answered", VERDICTS[verdict]
+                       + REASONS.get(str(given.get("reason")), ""))
     if name in COUNTS:
         member, meaning = COUNTS[name]
         count = given.get(member)

@@ -12,6 +12,7 @@ from ..db.database import Database, Row, json_array
 from ..model import Message, Publish, printable
 from ..protocol import structured
 from ..protocol.topics import Topics
+from . import breaks, withdrawals
 
 SOURCE = "postbag-backend"
 DEFAULT_MAX_BYTES = 65536  # the gateways' default max_payload
@@ -46,10 +47,7 @@ NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
 IS_DUE = f"""((sends = 0 OR resend_ms <= {{now}})
   AND (sends = 0 OR contact_ms > last_sent_ms
     OR health IS NOT NULL AND sends < {SENDS_WITHOUT_CONTACT}))"""
-# Only a command that was never sent has certainly not run.
-END = """settled_ms = {now},
-  state = CASE WHEN sends = 0 THEN 'expired' ELSE 'unknown' END,
-  detail = CASE WHEN sends = 0 THEN ? ELSE ? END"""
+DOUBT = "it may have been sent before a restore of the database"
 
 
 @dataclass(frozen=True)
@@ -58,6 +56,7 @@ class Queue:
     noun: str
     key: str  # a gateway's rows with the same key are sent one at a time
     first_sent: str  # the time from which --resend-for counts
+    is_in_doubt: str  # it may have been sent, although `sends` is 0
     needs_structured: str
     envelope: str  # the content type, the key, the version and the headers
     subtopic: str | None = None  # replaces --commands
@@ -73,18 +72,32 @@ class Queue:
         """A condition whose parameters are the result of `_limits`."""
         return f"(expires_ms <= ? OR {self.first_sent} <= ?)"
 
+    @property
+    def end(self) -> str:
+        """Settles a row. Only one that was never sent has certainly not run.
+        The parameters are the details for a sent row and an unsent one."""
+        return f"""settled_ms = {{now}},
+          state = CASE WHEN sends > 0 OR {self.is_in_doubt} THEN 'unknown'
+            ELSE 'expired' END,
+          detail = CASE WHEN sends > 0 THEN ?
+            WHEN {self.is_in_doubt} THEN '{DOUBT}' ELSE ? END"""
+
 
 QUEUE = Queue(
     noun="command", key="coalesce(key, c.name)", first_sent="first_sent_ms",
+    is_in_doubt=withdrawals.IS_IN_DOUBT,
     needs_structured="mqtt5 IS false", envelope="""content_type, key,
       (SELECT version FROM postbag_command_extra WHERE command = number),
       (SELECT CAST(headers AS text) FROM postbag_command_extra
         WHERE command = number)""")
 
 
-def give_up(db: Database, resend_for_s: float, queue: Queue = QUEUE) -> None:
+def give_up(db: Database, resend_for_s: float, queue: Queue = QUEUE,
+            seal: breaks.Seal | None = None) -> None:
     """Settles the commands whose time is over. This needs no broker."""
     with db.transaction():
+        if queue is QUEUE:
+            (seal or breaks.Seal()).check(db)
         _give_up(db, queue, _limits(db, resend_for_s))
 
 
@@ -96,27 +109,36 @@ def lock(db: Database) -> None:
 
 def cancel(db: Database, queue: Queue, condition: str,
            *values: object) -> list[Row]:
-    """Settles waiting commands. Returns their ids and numbers of sends."""
+    """Settles waiting commands. Returns their ids, states and numbers of
+    sends."""
     return db.run(
-        f"UPDATE {queue.table} SET {END} WHERE state = 'waiting'"
-        f" AND {condition} RETURNING id, sends",
-        "cancelled before it was sent", "cancelled after it was sent", *values)
+        f"UPDATE {queue.table} SET {queue.end} WHERE state = 'waiting'"
+        f" AND {condition} RETURNING id, state, sends",
+        "cancelled after it was sent", "cancelled before it was sent", *values)
 
 
 def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
-             check: Callable[[Publish], None],
-             queue: Queue = QUEUE) -> list[Publish]:
-    """Commits the sends before they happen, so `sends = 0` is certain.
+             check: Callable[[Publish], None], queue: Queue = QUEUE,
+             seal: breaks.Seal | None = None) -> list[Publish]:
+    """Commits the sends before they happen, so `sends = 0` is certain. A copy
+    of the database that lacks a first send has an invalid seal.
 
     `check` raises ValueError for a command that cannot arrive."""
     due: list[Publish] = []
     sent: list[Message] = []
+    first: list[str] = []
+    seal = seal or breaks.Seal()
     with db.transaction():
         if not db.try_lock("commands"):
             return due
+        if queue is QUEUE:
+            seal.check(db)
         limits = _limits(db, resend_for_s)
         _give_up(db, queue, limits)
-        for number, sends, is_structured in _due(db, queue):
+        heads = _due(db, queue)
+        if queue is QUEUE and any(not sends for _, sends, _ in heads):
+            seal.renew(db)
+        for number, sends, is_structured in heads:
             # Once structured, always: other content would be a conflict.
             binary = mqtt5 and not is_structured
             for row in db.run(
@@ -132,11 +154,15 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
                     _note_unsendable(db, queue, number, sends, error)
                 else:
                     _note_send(db, queue, number, sends, binary)
+                    if queue is QUEUE and not sends:
+                        first.append(row[0])
                     due.append(publish)
                     sent.append(Message(row[1], publish.topic,
                                         {"source": SOURCE, "id": row[0]}, b""))
             if sum(len(each.payload) for each in due) > STEP_BYTES:
                 break
+        if first:
+            withdrawals.note_first_sends(db, first)
         if sent and queue.before_send:
             queue.before_send(db, sent)
     return due
@@ -150,12 +176,14 @@ def note_replies(db: Database, topics: Topics,
                and m.topic == topics.join(m.gateway, topics.replies)]
     for reply in sorted(replies, key=lambda m: m.attributes["causationid"]):
         state, detail = outcome(db, reply)
+        command = db.storable(reply.attributes["causationid"])
         db.run("UPDATE postbag_command SET state = ?, detail = ?, reply = ?,"
                " settled_ms = {now}"
                " WHERE id = ? AND gateway = ? AND state <> 'answered'"
                " AND (state = ? AND detail = ?) IS NOT true", state, detail,
-               reply.payload, db.storable(reply.attributes["causationid"]),
-               db.storable(reply.gateway), state, detail)
+               reply.payload, command, db.storable(reply.gateway), state,
+               detail)
+        withdrawals.note_reply(db, db.storable(reply.gateway), command)
 
 
 def outcome(db: Database, reply: Message) -> tuple[str, str | None]:
@@ -198,9 +226,10 @@ def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:
 
 
 def _give_up(db: Database, queue: Queue, limits: tuple[int, int]) -> None:
-    db.run(f"UPDATE {queue.table} SET {END} WHERE number IN (SELECT number"
-           f" FROM {queue.table} WHERE state = 'waiting' AND {queue.is_over}"
-           " {skip_locked})", "never sent", "no reply in time", *limits)
+    db.run(f"UPDATE {queue.table} SET {queue.end} WHERE number IN (SELECT"
+           f" number FROM {queue.table} WHERE state = 'waiting'"
+           f" AND {queue.is_over} {{skip_locked}})",
+           "no reply in time", "never sent", *limits)
     db.run(f"UPDATE {queue.table} SET state = 'rejected', detail = ?,"
            " settled_ms = {now} WHERE number IN (SELECT number"
            f" FROM {queue.table} WHERE state = 'waiting' AND sends = 0"

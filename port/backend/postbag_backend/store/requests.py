@@ -8,23 +8,30 @@ from collections.abc import Iterable
 from ..db.database import Database
 from ..model import DEFAULT_CONSUMER, Arrival, Message, printable
 from ..protocol import control, remote
-from . import commands, gateways, ids, marks, receipts, recovery
+from . import (commands, gateways, ids, marks, receipts, recovery,
+               withdrawals)
 
 
 def note_replies(db: Database, arrivals: Iterable[Arrival]) -> None:
     """Call this with the gateways' rows locked, so that no other worker
     records a gap meanwhile. A repeated reply changes nothing."""
     for reply in (each.message for each in arrivals if each.answers_request):
-        for number, name, payload in db.run(
-                "SELECT number, name, payload FROM postbag_request"
+        for number, name, payload, before in db.run(
+                "SELECT number, name, payload, state FROM postbag_request"
                 " WHERE id = ? AND gateway = ? AND reply IS NULL",
                 db.storable(reply.attributes["causationid"]),
                 db.storable(reply.gateway)):
-            if _settle(db, number, name, reply) == "answered":
+            state, detail = _settle(db, number, name, reply)
+            if state == "answered":
                 _note_answer(db, name, payload, reply)
+            else:
+                detail = f"its withdrawal has failed: {detail}"
+            if name == remote.WITHDRAW and before == "waiting":
+                withdrawals.note_answer(db, payload, reply, detail)
 
 
-def _settle(db: Database, number: int, name: str, reply: Message) -> str:
+def _settle(db: Database, number: int, name: str,
+            reply: Message) -> tuple[str, str | None]:
     state, detail = commands.outcome(db, reply)
     purged_before_ms = None
     if state == "answered":
@@ -35,7 +42,7 @@ def _settle(db: Database, number: int, name: str, reply: Message) -> str:
            " purged_before_ms = ?, settled_ms = {now} WHERE number = ?",
            state, detail, reply.payload[:control.MAX_BYTES], purged_before_ms,
            number)
-    return state
+    return state, detail
 
 
 def _note_answer(db: Database, name: str, payload: bytes,
@@ -63,6 +70,6 @@ def _claim_ids(db: Database, sent: list[Message]) -> None:
 # --resend-for does not end it. Every gateway can read the structured form.
 QUEUE = commands.Queue(
     noun="request", key="c.id", first_sent="CAST(NULL AS bigint)",
-    needs_structured="mqtt5 IS NOT true",
+    is_in_doubt="false", needs_structured="mqtt5 IS NOT true",
     envelope=f"'application/json', '{remote.KEY}', NULL, NULL",
     subtopic=remote.SUBTOPIC, before_send=_claim_ids)
