@@ -464,15 +464,16 @@ struct postbag_admin;
 enum { POSTBAG_ANSWER_SIZE = 8192 };
 
 /**
- * Carry out one of the server's requests `inspect`, `requeue`, `discard`, `dismiss`
- * and `resend` (docs/wire-format.md).  `postbag relay` and postbag_app_open_file()
- * call this for the section `[consumer postbag]`.  Other firmware can call it in
- * the slow part of a consumer of that name, and send the reply in its handler.
+ * Carry out one of the server's requests `inspect`, `requeue`, `discard`, `dismiss`,
+ * `resend` and `withdraw` (docs/wire-format.md).  `postbag relay` and
+ * postbag_app_open_file() call this for the section `[consumer postbag]`.  Other
+ * firmware can call it in the slow part of a consumer of that name, and send the
+ * reply in its handler.
  *
  * After `resend`, the destination's relay reconnects.
  * @param a        a writable admin (admin.h)
  * @param dest     the destination; NULL means "main"
- * @param request  only its consumer, topic and payload are used
+ * @param request  only its consumer, source, topic and payload are used
  * @param reply    receives a JSON object.  If the request is refused, its member
  *                 `error` says why.
  * @return POSTBAG_OK if there is a reply; ENOTFOUND (unknown destination), ETOOBIG

@@ -135,7 +135,7 @@ class Rules(Server):
 
     def test_cancel_after_ten_minutes_without_a_worker(self):
         self.insert()
-        self.sql("UPDATE postbag_answering SET heartbeat_ms = heartbeat_ms - ?",
+        self.sql("UPDATE postbag_answering SET heartbeat_ms = {now} - ?",
                  breaks.OUTAGE_MS + 1000)
         self.call("cancel", "a", "x")
         self.assert_state("unknown")

@@ -184,7 +184,8 @@ def _with_doubts(db: Database) -> commands.Queue:
         if breaks.is_unrecorded(db):
             tests.append(withdrawals.IS_OWN)
             withdrawals.note_doubts(db)
-        db.run(f"SELECT {withdrawals.IS_IN_DOUBT} FROM postbag_command LIMIT 0")
+        db.run(f"SELECT {withdrawals.IS_IN_DOUBT} FROM postbag_command"
+               " LIMIT 0")
         return commands.QUEUE
     for test in withdrawals.IS_RECORDED, withdrawals.PRECEDES_BREAK:
         with db.attempt():
