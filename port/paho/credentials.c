@@ -10,7 +10,6 @@
  *
  * postbag__paho_credentials_take and the callback run on the engine's thread.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "paho_transport.h"

@@ -9,7 +9,6 @@
 #include "base/error.h"
 #include "base/rejection.h"
 #include "base/topicfilter.h"
-#include "base/utf8.h"
 #include "db/db.h"
 #include "inbox/inbox_limit.h"
 #include "inbox/job_store.h"

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/error.h"
 #include "base/lesser.h"
 #include "outbox/receipt_store.h"
 #include "outbox/row.h"

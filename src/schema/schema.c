@@ -7,7 +7,6 @@
  */
 #include "schema/schema.h"
 
-#include "base/error.h"
 #include "schema/meta_keys.h"
 #include "schema/names.h"
 

@@ -2,10 +2,7 @@
 /* See puback.h. */
 #include "sender/puback.h"
 
-#include "db/db.h"
-#include "outbox/held_store.h"
 #include "outbox/lane.h"
-#include "outbox/row.h"
 #include "sender/retain_order.h"
 #include "sender/window.h"
 

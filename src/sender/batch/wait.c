@@ -23,7 +23,6 @@
 #include "mqtt/link.h"
 #include "outbox/gauge.h"
 #include "schema/meta_keys.h"
-#include "sender/pauses.h"
 #include "sender/schedule.h"
 
 enum {
