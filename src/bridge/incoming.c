@@ -11,7 +11,6 @@
 
 #include <string.h>
 
-#include "base/arena.h"
 #include "bridge/echo.h"
 #include "bridge/records.h"
 #include "bridge/transient.h"

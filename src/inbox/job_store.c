@@ -2,7 +2,6 @@
 /* See job_store.h. */
 #include "inbox/job_store.h"
 
-#include "db/db.h"
 #include "inbox/template.h"
 #include "mqtt/service.h"
 

@@ -13,7 +13,6 @@
 
 #include <stdatomic.h>
 
-#include "base/error.h"
 #include "base/mem.h"
 #include "inbox/bookmark.h"
 #include "inbox/handling.h"

@@ -3,7 +3,6 @@
 #include "maintenance/checkpointer.h"
 
 #include "db/rest.h"
-#include "db/wal.h"
 #include "db/write_turn.h"
 
 enum {

@@ -6,7 +6,6 @@
 
 #include "base/error.h"
 #include "base/moment.h"
-#include "db/db.h"
 #include "db/write_turn.h"
 
 enum {

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "db/db.h"
 #include "outbox/receipt_options.h"
 #include "outbox/receipt_store.h"
 #include "schema/fragments.h"

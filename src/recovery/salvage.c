@@ -9,7 +9,6 @@
 #include "recovery/salvage.h"
 
 #include "base/error.h"
-#include "db/db.h"
 #include "outbox/dest_store.h"
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"

@@ -16,7 +16,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/db.h"
 #include "db/stand_in.h"
 #include "recovery/salvage_opaque.h"
 

@@ -17,7 +17,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "db/db.h"
 #include "db/db_json5.h"
 #include "outbox/dest_store.h"
 #include "outbox/lost_store.h"

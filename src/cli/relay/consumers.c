@@ -18,7 +18,6 @@
 #include "common/out.h"
 #include "ini/command_line.h"
 #include "ini/consumer.h"
-#include "postbag/transport.h"
 #include "relay/program.h"
 #include "relay/run_lock.h"
 #include "remote.h"

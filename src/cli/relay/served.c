@@ -14,7 +14,6 @@
 
 #include "base/lesser.h"
 #include "base/mem.h"
-#include "common/error.h"
 #include "common/journal.h"
 #include "common/progress.h"
 #include "common/when.h"
@@ -28,7 +27,6 @@
 #include "ini/production.h"
 #include "ini/transports.h"
 #include "postbag/linux.h"
-#include "postbag/stats.h"
 #include "remote.h"
 #include "run_dir.h"
 

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "common/error.h"
-#include "ini/ini_line.h"
 #include "ini/reader.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"

@@ -9,7 +9,6 @@
 
 #include <string.h>
 
-#include "base/moment.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 
