@@ -28,7 +28,6 @@
 
 #include "base/arena.h"
 #include "db/db.h"
-#include "inbox/inbox_config.h"
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 

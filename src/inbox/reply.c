@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-#include "base/abi.h"
 #include "base/rejection.h"
 #include "base/topicfilter.h"
 #include "inbox/inbox_limit.h"

@@ -16,7 +16,6 @@
 #include "outbox/row.h"
 #include "recovery/salvage_application.h"
 #include "recovery/salvage_ledger.h"
-#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 

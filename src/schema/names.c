@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 #define SCHEMA_1 \

@@ -11,7 +11,6 @@
 #include "common/detail.h"
 #include "common/progress.h"
 #include "common/when.h"
-#include "postbag/admin.h"
 #include "postbag/stats.h"
 
 /* ---- archive ----------------------------------------------------------- */

@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/args.h"
 #include "common/out.h"
 #include "postbag/admin.h"
 

@@ -8,7 +8,6 @@
 
 #include "bridge/bridge.h"
 #include "common/cli.h"
-#include "config/config.h"
 #include "config/databases.h"
 #include "relay/consumers.h"
 

@@ -14,7 +14,6 @@
 #include "common/error.h"
 #include "ini/reader.h"
 #include "postbag/linux.h"
-#include "postbag/port.h"
 
 #define DRAFT_SUFFIX ".new-XXXXXX"
 

@@ -10,7 +10,6 @@
 #include "base/error.h"
 #include "db/db.h"
 #include "inbox/inbox_room.h"
-#include "outbox/gauge.h"
 #include "outbox/writer.h"
 #include "schema/meta_keys.h"
 

@@ -24,7 +24,6 @@
 #include "db/rest.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
-#include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 #include "inbox/reply_store.h"
 #include "outbox/writer.h"

@@ -19,7 +19,6 @@
 
 #include "base/lesser.h"
 #include "outbox/gauge.h"
-#include "outbox/outbox_store.h"
 #include "outbox/oversize.h"
 
 enum {
