@@ -53,7 +53,9 @@ static int add_rows(const struct inbox_run *r)
             SQL_TEXT(who->filter),
             SQL_INT(keeps_ids(who->identity ? who->identity : r->identity)));
     }
-    return err;
+    /* On a full disk, the rows could fit into the WAL and then block its checkpoint. */
+    return err == POSTBAG_OK ? postbag__db_check_room(l->db, l->shared->port, 0)
+                             : err;
 }
 
 /* The commit is synced, because the server will rely on the run. */
