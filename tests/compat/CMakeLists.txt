@@ -72,6 +72,12 @@ if(NOT POSTBAG_SANITIZE)
   compat_test(backend_roles)
   postbag_label(prove compat_backend_postgresql compat_backend_restores
     compat_backend_roles)
+  compat_test_of(lost_commands lost_commands MixedOnSqlite MixedOnPostgresql
+    Idle)
+  compat_test_of(lost_commands lost_commands_full_disk FullDisk)
+  compat_test_of(lost_commands lost_commands_random Random)
+  postbag_label(prove compat_lost_commands compat_lost_commands_full_disk
+    compat_lost_commands_random)
   compat_test(layout)
   if(POSTBAG_INSTALL)
     compat_test(starter)

@@ -8,7 +8,7 @@ set(test ${CMAKE_CURRENT_SOURCE_DIR}/test)
 foreach(name activity wire push push_order recent)
   postbag_add_process_test(backend_${name} ${test}_${name}.py)
 endforeach()
-foreach(name tables remote restores seal send alerts)
+foreach(name tables remote restores seal send alerts doubts)
   postbag_add_process_test(backend_${name} ${test}_${name}.py Sqlite)
   postbag_add_process_test(backend_${name}_postgresql ${test}_${name}.py
     Postgresql)
@@ -98,3 +98,16 @@ postbag_add_process_test(backend_restores_relay_postgresql
 postbag_add_process_test(backend_verdicts ${test}_restores_relay.py Verdicts)
 postbag_label(prove backend_restores_relay_postgresql backend_verdicts)
 postbag_add_process_test(backend_failover ${test}_restores_relay.py Failover)
+postbag_add_process_test(backend_lost ${test}_lost.py Sqlite)
+postbag_add_process_test(backend_lost_variants ${test}_lost.py SharedWorkers
+  OldMqtt OldMqttEverywhere)
+postbag_add_process_test(backend_lost_gateways ${test}_lost.py Gateways Starter)
+set_property(TEST backend_lost_gateways APPEND PROPERTY ENVIRONMENT
+  "POSTBAG_LIBRARIES=$<TARGET_FILE:postbag_paho>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag>")
+postbag_add_process_test(backend_lost_random ${test}_lost_random.py Sqlite)
+postbag_add_process_test(backend_lost_random_postgresql ${test}_lost_random.py
+  Postgresql)
+postbag_add_process_test(backend_lost_random_outages ${test}_lost_random.py
+  Outages)
+postbag_label(prove backend_lost_variants backend_lost_gateways
+  backend_lost_random_postgresql backend_lost_random_outages)
