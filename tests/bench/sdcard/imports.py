@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Measures `put --lines` on the poor card, and on a fast disk."""
+import collections
 import concurrent.futures
 import contextlib
 import functools
@@ -20,6 +21,7 @@ TOPIC = "gw/gw1/data/line"
 COMMANDS_PER_S = 5
 COMMITS_PER_S = 2  # the default duration then gives 1,000 commits
 FAST_LINES = 5000
+LONG_STALL_S = 1.5
 
 
 def write_lines(pipe, per_second):
@@ -41,6 +43,9 @@ def on_poor_card(per_second, gateway):
                         TOPIC, "--lines", "--wait", "60s",
                         stdin=subprocess.PIPE, bufsize=0)
     begun, tries = time.monotonic(), []
+    state = gateway.card.state
+    # Maps the number of each try to the times at which it met a long stall.
+    stalls = collections.defaultdict(list)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(write_lines, put.popen.stdin, per_second)
         try:
@@ -48,6 +53,8 @@ def on_poor_card(per_second, gateway):
                 if not (put.is_running() and writer.is_running()):
                     raise AssertionError(put.err() + writer.err())
                 tries = re.findall(r"(?m)^(\d\S*) (.*)\n", writer.out())
+                if state.free_us / 1e6 - time.monotonic() > LONG_STALL_S:
+                    stalls[len(tries)].append(time.monotonic())
                 if len(tries) >= COMMITS_PER_S * gateway.seconds:
                     break
                 gateway.send_command()
@@ -55,8 +62,12 @@ def on_poor_card(per_second, gateway):
             put.end()
     waits = [float(wait) for wait, _ in tries]
     answers = gateway.answer_times()
-    yield Row("waits of 5 s", sum(wait >= 5 for wait in waits),
-              f"of {len(waits)} commits", most=0)
+    # Two long stalls in a row can use up the timeout without any import.
+    doubled = [any(at > stalls[number][0] + 2 for at in stalls[number])
+               for number, wait in enumerate(waits) if wait >= 5]
+    yield Row("waits of 5 s", doubled.count(False),
+              f"of {len(waits)} commits, and {doubled.count(True)} more that"
+              " met two long stalls", most=0)
     yield Row("worst wait, s", max(waits))
     yield Row("lines a second",
               put.out().count("\n") / (time.monotonic() - begun))
