@@ -12,6 +12,14 @@ int retained_is_replay(const struct retained_facts *f)
                                (f->target >= TARGET_NEWER || f->has_overflowed);
 }
 
+/* Returns 1 if the message is left over from an earlier SUBSCRIBE or connection, and
+ * has one of our own values, or a value that we have replaced. */
+static int is_outdated_copy(const struct retained_facts *f)
+{
+    return (f->origin == ORIGIN_OLD_REPLAY || f->is_redelivered) &&
+           (f->is_replaced || f->is_own);
+}
+
 enum retained_action retained_decide(const struct retained_facts *f)
 {
     if (!retained_is_replay(f))
@@ -20,15 +28,13 @@ enum retained_action retained_decide(const struct retained_facts *f)
                            (f->target == TARGET_LACKS && f->has_crossed))
                    ? RETAINED_REPEAT
                    : RETAINED_CROSS;
-    /* A new message can have the mark of an old replay (replay.h).  So forward each
-     * value with that mark, unless it is known to be old. */
+    if (is_outdated_copy(f))
+        return RETAINED_SKIP;
+    /* A new message can have the mark of an old replay (replay.h). */
     if (f->origin == ORIGIN_OLD_REPLAY && f->value == VALUE_CHANGED &&
-        !f->is_redelivered && !f->is_replaced && !f->is_own)
+        !f->is_redelivered)
         return RETAINED_CROSS;
     if (f->is_awaited)
-        return RETAINED_SKIP;
-    if ((f->origin == ORIGIN_OLD_REPLAY || f->is_redelivered) &&
-        (f->is_replaced || f->is_own))
         return RETAINED_SKIP;
     if (f->value == VALUE_CHANGED && !f->is_own)
         return RETAINED_CROSS;
