@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Reads the fleet's totals and its worst gateways."""
-import contextlib
 from typing import Any
 
 from ..db.database import Database
-from ..model import Error
 from .status_view import WITH_LOSSES
 
 Record = dict[str, Any]
@@ -93,7 +91,7 @@ def _is_losing(db: Database) -> str:
     """A condition for a row of `fleet`. An old database or a limited role may
     not show the resends."""
     has_resent = "false"
-    with contextlib.suppress(Error), db.transaction(write=False):
+    with db.attempt():
         db.run("SELECT 1 FROM postbag_request LIMIT 0")
         has_resent = HAS_RESENT
     return f"""CASE WHEN severity = 0 OR problems = 'away' THEN false
@@ -110,12 +108,12 @@ def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
     sums = ", ".join(f"sum({amount}) FILTER (WHERE {condition}) AS n_{name}"
                      for name, (condition, amount) in TOTALS.items())
     pattern = "".join(f"!{char}" if char in "!%_" else char for char in search)
-    is_losing = _is_losing(db)
     # The healthy gateways need no sorting if the others fill the page.
     least = "0" if search or show != "gateways" else (
         "(SELECT CAST(coalesce(n_critical, 0) + coalesce(n_warning, 0)"
         f" >= {limit + offset:d} AS integer) FROM totals)")
     with db.transaction(write=False):
+        is_losing = _is_losing(db)
         reported = REPORTED if db.has_table("postbag_judged") else "NULL"
         rows = db.run(f"""
             WITH fleet AS MATERIALIZED (

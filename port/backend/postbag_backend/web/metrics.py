@@ -117,12 +117,13 @@ def _back_end(db: Database) -> Iterable[str]:
     states = Counter((each["consumer"], each["state"]) for each in workers)
     with db.transaction(write=False):
         # Settings wait for an absent gateway by design.
-        (age_ms, online_age_ms), = db.run(
-            "SELECT {now} - min(created_ms),"
-            " {now} - min(created_ms) FILTER (WHERE online)"
-            " FROM postbag_command LEFT JOIN postbag_presence AS g"
-            " ON g.name = gateway"
-            " WHERE state = 'waiting' AND coalesce(key, '') <> ?", COMMAND_KEY)
+        oldest = ("SELECT {now} - min(created_ms) FROM postbag_command"
+                  " WHERE state = 'waiting' AND coalesce(key, '') <> ?")
+        online_age_ms = age_ms = db.run(oldest, COMMAND_KEY)[0][0]
+        with db.attempt():  # A role may lack the right to read the view.
+            (online_age_ms,), = db.run(
+                f"{oldest} AND EXISTS (SELECT 1 FROM postbag_presence AS g"
+                " WHERE g.name = gateway AND online)", COMMAND_KEY)
         lost = db.has_table("postbag_gap") and db.run(
             "SELECT count(*) FROM postbag_gap WHERE lost")[0][0]
         may_lack = db.has_table("postbag_loss") and db.run(
