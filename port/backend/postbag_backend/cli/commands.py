@@ -14,7 +14,7 @@ from ..model import Error
 from ..protocol.remote import WITHDRAW
 from ..protocol.settings_document import COMMAND_KEY, FLEET
 from ..report import plural, safe
-from ..store import breaks, commands, listing, requests, withdrawals
+from ..store import breaks, commands, deadlines, listing, requests, withdrawals
 from ..store.listing import Selection
 from ..worker import prune
 from . import inspection, queueing, remote
@@ -45,9 +45,17 @@ def show(db: Database, args: Namespace) -> int:
         counts = rows.counts(db)
     if not counts:
         _warn_if_unknown(db, args.gateway)
+    known = {} if is_request else deadlines.read(
+        db, (each["id"] for each in records))
     if args.output == "json":
-        print(json.dumps(records))
+        print(json.dumps(records if is_request else [
+            {**row, "deadline_ms": known.get(row["id"])} for row in records]))
         return 0
+    for each in records:
+        if each["state"] == "unknown" and not is_request:
+            # Scripts may rely on the columns, so it gets none of its own.
+            each["detail"] = "; ".join(filter(None, (
+                each["detail"], f"deadline: {_deadline(known, each['id'])}")))
     width = shutil.get_terminal_size().columns if sys.stdout.isatty() else None
     print(report.table(listing.COLUMNS, records, now_ms, width))
     is_cut = sum(counts.values()) > args.limit
@@ -111,6 +119,13 @@ def forget(db: Database, args: Namespace) -> int:
                          " gateway of this name.")
     print("\n".join(lines))
     return 0
+
+
+def _deadline(known: dict[str, int | None], command: str) -> str:
+    if command not in known:
+        return "not known"
+    time_ms = known[command]
+    return "none" if time_ms is None else report.date(time_ms)
 
 
 def _warn_if_unknown(db: Database, gateway: str) -> None:

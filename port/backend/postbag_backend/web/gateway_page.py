@@ -6,7 +6,7 @@ from ..db.database import Database
 from ..protocol import control
 from ..report import loss, span
 from ..settings import verbs as settings
-from ..store import losses, message_index, messages
+from ..store import deadlines, losses, message_index, messages
 from ..store.overview import Record
 from . import queries
 from .layout import (advice, badge, document, error_text, foreign, notice,
@@ -38,6 +38,7 @@ def render(db: Database, query: Query) -> Response:
         row["losses"] = [each for each in losses.read(db)
                          if each.gateway == name]
         stored = _messages(db, name, now_ms)
+    known = deadlines.read(db, (each["id"] for each in commands))
     health = control.members((row["health"] or "").encode())
     return document(
         name, now_ms,
@@ -48,7 +49,7 @@ def render(db: Database, query: Query) -> Response:
                 f" {row['unknown_commands']:,} unknown",
                 ("Command", "State:state", "Id", "Created", "Expires",
                  "Settled", "Sends:number", "Detail:wide"),
-                [_command(each, now_ms) for each in commands],
+                [_command(each, known, now_ms) for each in commands],
                 "It has no open or recent commands."),
         section("Dead letters on the server", f"the newest {len(dead)} of"
                 f" {row['dead_letters']:,}"
@@ -132,14 +133,19 @@ def _setting(row: Record) -> tuple[object, ...]:
     return foreign(row["name"]), state, row["origin"], foreign(row["problem"])
 
 
-def _command(row: Record, now_ms: int) -> tuple[object, ...]:
-    waits = row["state"] == "waiting"
+def _command(row: Record, known: dict[str, int | None],
+             now_ms: int) -> tuple[object, ...]:
+    expires: object = None
+    if row["state"] == "waiting" and not row["sends"]:
+        expires = relative_time(row["expires_ms"], now_ms)
+    elif row["state"] in ("waiting", "unknown"):
+        expires = ("not known" if row["id"] not in known
+                   else relative_time(known[row["id"]], now_ms) or "never")
     return (foreign(row["name"]),
             badge(row["state"], TONES.get(row["state"], "")),
             foreign(row["id"]), relative_time(row["created_ms"], now_ms),
-            relative_time(row["expires_ms"], now_ms) if waits else None,
-            relative_time(row["settled_ms"], now_ms), number(row["sends"]),
-            foreign(row["detail"]))
+            expires, relative_time(row["settled_ms"], now_ms),
+            number(row["sends"]), foreign(row["detail"]))
 
 
 def _dead_letter(row: Record, now_ms: int) -> tuple[object, ...]:

@@ -19,10 +19,15 @@ PROBLEMS = {
         "Read the errors with `postbag-backend dead list`, fix their cause,"
         " and run `postbag-backend dead retry --all`."),
     "unknown_commands": (
-        "Some commands were sent but not answered in time.",
-        "They may have run, so check before you send them again."
-        " `postbag-backend commands NAME --state unknown` lists them, and"
-        " `postbag-backend cancel NAME ID --delete` clears one."),
+        "Some commands have no reply. They may have run, or may still run.",
+        "Wait for the gateway's verdict: with `postbag setup --remote`, a"
+        " command that never arrived becomes expired once the gateway is back."
+        " `postbag-backend commands NAME --state unknown` shows each deadline,"
+        " and why a command stays unknown. Only if no verdict comes, look at"
+        " the hardware, and do so after the deadline. A command can still run"
+        " later if it has no deadline, or if the gateway's clock is wrong."
+        " `postbag-backend cancel NAME ID --delete` clears this warning."
+        " Deleting a command does not stop it."),
     "no_messages": (
         "Its relay has been in contact, but no message has come for too long.",
         "If it has no backlog, check that its application runs. Otherwise"
