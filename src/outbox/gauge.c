@@ -92,8 +92,7 @@ static int read_oldest(struct gauge *g, int64_t *age_out)
     /* clang-format on */
 
     *age_out = found == 1 ? postbag__row_age_ms(&s, 0, &now) : 0;
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
+    return postbag__sql_end(&s, found);
 }
 
 int postbag__gauge_read(struct gauge *g, struct postbag_pressure *out)
