@@ -49,13 +49,11 @@ static struct delivery_slot *slot_at(struct delivery *d, size_t n)
     return &d->slots[(d->first + n) % DELIVERY_SLOTS];
 }
 
-static void pop(struct delivery *d, size_t count)
+static void pop(struct delivery *d)
 {
-    for (; count > 0; count--) {
-        d->bytes -= slot_at(d, 0)->bytes;
-        d->first = (d->first + 1) % DELIVERY_SLOTS;
-        d->count--;
-    }
+    d->bytes -= slot_at(d, 0)->bytes;
+    d->first = (d->first + 1) % DELIVERY_SLOTS;
+    d->count--;
 }
 
 static size_t count_settled(struct delivery *d)
@@ -124,7 +122,7 @@ static int record_delivered(struct delivery *d)
 
             if (oldest != 0)
                 rewind_to(d, oldest);
-            pop(d, 1);
+            pop(d);
         }
     } else if (err != POSTBAG_EBUSY) {
         d->record_max = n > 1 ? n / 2 : 1;
@@ -260,7 +258,7 @@ static int record_failure(struct delivery *d, const struct delivery_slot *slot)
     else
         err = count_attempt(d, slot, 0);
     if (err == POSTBAG_OK)
-        pop(d, 1);
+        pop(d);
     return err;
 }
 
