@@ -14,6 +14,9 @@
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
+/* The f_type that statfs reports for overlayfs. */
+#define OVERLAY 0x794C7630u
+
 /* clock.c */
 int64_t postbag__linux_wall_ms(void *ctx);
 int64_t postbag__linux_mono_us(void *ctx);

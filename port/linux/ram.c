@@ -20,7 +20,6 @@
 
 #define TMPFS 0x01021994u
 #define RAMFS 0x858458F6u
-#define OVERLAY 0x794C7630u
 
 static int is_overlay(const struct statfs *fs)
 {

@@ -22,7 +22,6 @@
 #include "linux_port.h"
 
 #define BTRFS 0x9123683Eu
-#define OVERLAY 0x794C7630u
 
 /* Empties the -shm file and turns copy-on-write off for it.  Emptying is safe,
  * because SQLite's first connection discards the content anyway.

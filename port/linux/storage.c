@@ -14,7 +14,6 @@
 
 /* The kernel's limit for a chain of symbolic links. */
 #define MAX_LINKS 40
-#define OVERLAY 0x794C7630u
 
 static const uint32_t network_magic[] = {
     0x00006969, /* NFS */
