@@ -3,7 +3,6 @@
  * options.h. */
 #include "base/config.h"
 
-#include <stddef.h>
 #include <string.h>
 
 #include "base/abi.h"

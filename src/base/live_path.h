@@ -3,8 +3,6 @@
 #ifndef POSTBAG_SRC_LIVE_PATH_H
 #define POSTBAG_SRC_LIVE_PATH_H
 
-#include <stddef.h>
-
 #include "postbag/postbag.h"
 
 /*

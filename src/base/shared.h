@@ -9,7 +9,6 @@
 #define POSTBAG_SRC_SHARED_H
 
 #include <stdatomic.h>
-#include <stdint.h>
 
 #include "base/meter.h"
 #include "postbag/port.h"

@@ -2,8 +2,6 @@
 /* See command_table.h. */
 #include "command_table.h"
 
-#include <stdio.h>
-
 #include "cmd/cmd.h"
 #include "completion.h"
 #include "manual.h"

@@ -4,7 +4,6 @@
 
 #include <assert.h>
 #include <getopt.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "cmd/cmd.h"

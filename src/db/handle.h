@@ -4,8 +4,6 @@
 #ifndef POSTBAG_SRC_DB_HANDLE_H
 #define POSTBAG_SRC_DB_HANDLE_H
 
-#include <stdint.h>
-
 #include "postbag/postbag.h"
 
 struct sqlite3_file;

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/config.h"
-#include "db/db.h"
 #include "schema/on_demand_sql.h"
 
 enum { KEPT_RUNS = 256, RETRY_US = 1000 * 1000 };

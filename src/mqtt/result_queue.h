@@ -9,7 +9,6 @@
 #define POSTBAG_SRC_RESULT_QUEUE_H
 
 #include <stdatomic.h>
-#include <stdint.h>
 
 #include "postbag/postbag.h"
 

@@ -8,8 +8,6 @@
  */
 #include "mqtt/verdict.h"
 
-#include <stddef.h>
-
 #include "postbag/transport.h"
 
 enum verdict postbag__verdict(int reason)

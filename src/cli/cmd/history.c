@@ -2,7 +2,6 @@
 /* The subcommands archive, replay, purge and vacuum.  They deal with delivered
  * messages and the space that those take. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -4,7 +4,6 @@
  * WAL checkpoint. */
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>

@@ -6,9 +6,6 @@
 #ifndef POSTBAG_CLI_DETAIL_H
 #define POSTBAG_CLI_DETAIL_H
 
-#include <stddef.h>
-#include <stdint.h>
-
 #include "common/out.h"
 #include "postbag/admin.h"
 

@@ -2,8 +2,6 @@
 /* See forward_check.h. */
 #include "config/forward_check.h"
 
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

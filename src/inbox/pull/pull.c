@@ -27,7 +27,6 @@
 #include "inbox/loops/loops.h"
 #include "inbox/reply_store.h"
 #include "outbox/writer.h"
-#include "schema/meta_keys.h"
 
 static struct inbox_now now_of(const struct postbag_writer *w)
 {

@@ -18,7 +18,6 @@
 #include "sender/retry/retry.h"
 
 #include "base/lesser.h"
-#include "mqtt/verdict.h"
 #include "outbox/outbox_store.h"
 
 enum {
