@@ -98,6 +98,14 @@ class Alerts:
         self.assert_alerts((DARK, "warning"),
                            *((LOSING, "warning", each) for each in LOSSES))
 
+    def test_one_loss_among_50000_gateways_is_first_and_alerts(self):
+        self.add_fleet(50000, away=2000)
+        self.report("gw-140000", "limit_drops")
+        self.assertEqual(self.names("/")[0], "gw-140000")
+        self.assert_alerts(
+            (DARK, "warning"), ("PostbagGatewaysUnlisted", "warning"),
+            (LOSING, "warning", "gw-140000"))
+
     def test_loss_alerts_although_critical_gateways_fill_the_limit(self):
         scene.receive(self.db, health(problems={"stalled": "CRITICAL"}))
         self.report("b", "limit_drops")
