@@ -172,6 +172,18 @@ class Rules(Server):
                 self.answer(self.lost(), payload, **more)
                 self.assert_state("unknown", detail)
 
+    def test_gateway_that_may_just_have_started_is_asked_once_more(self):
+        unsure = {"command": "unknown", "reason": "identity"}
+        for second, state, detail in ((WITHDRAWN, "expired", "never reached"),
+                                      (unsure, "unknown", "no consumer")):
+            self.sql("DELETE FROM postbag_command")
+            self.answer(first := self.lost(), unsure)
+            again, = self.requests()
+            self.assertEqual(again.payload, first.payload)
+            self.answer(again, second)
+            self.assert_state(state, detail)
+            self.assertEqual(self.requests(), [])
+
     def test_own_reply_has_precedence_in_either_order(self):
         request = self.lost()
         self.receive(reply("x", b"ok"))

@@ -40,6 +40,7 @@ DELETE FROM postbag_withdrawal WHERE (gateway, id) IN (
 RETURNING gateway, id, name, mark, coalesce((SELECT state = 'unknown'
   FROM postbag_command AS c WHERE c.id = postbag_withdrawal.id
   AND c.gateway = postbag_withdrawal.gateway), is_kept)"""
+AGAIN = "-again"  # ends the id of the second request for a command
 VOID = ""  # replaces a mark once another database has used the gateway's name
 REPLACED = ("the gateway cannot tell whether it has run, because another"
             " board, database or release has reported under its name")
@@ -125,9 +126,19 @@ def ask(db: Database, topics: Topics) -> None:
 def note_answer(db: Database, payload: bytes, reply: Message,
                 detail: str | None) -> None:
     """Applies the reply to an open request, whose own detail is `detail`."""
-    verdict = control.members(reply.payload).get("command")
-    _settle(db, db.storable(reply.gateway), control.members(payload)["id"],
-            "expired" if verdict == "withdrawn" else "unknown", detail or "")
+    answer = control.members(reply.payload)
+    gateway = db.storable(reply.gateway)
+    request = reply.attributes["causationid"]
+    # A relay also gives this reason just after its start, until it has stored
+    # its run. So the gateway is asked once more.
+    if answer.get("reason") == "identity" and not request.endswith(AGAIN):
+        db.run("INSERT INTO postbag_request(id, gateway, name, payload)"
+               " VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING",
+               request + AGAIN, gateway, remote.WITHDRAW, payload)
+        return
+    is_withdrawn = answer.get("command") == "withdrawn"
+    _settle(db, gateway, control.members(payload)["id"],
+            "expired" if is_withdrawn else "unknown", detail or "")
 
 
 def forget(db: Database, gateway: str) -> None:
