@@ -274,11 +274,16 @@ class Random(Case, test_lost_random.Forgetful):
         self.upgrade(0.6)
         super().settle()
 
-    def is_settled(self):
-        if self.is_worker_old:  # It leaves the withdrawals to a later worker.
-            return not self.sql(
-                "SELECT 1 FROM postbag_command WHERE state = 'waiting'")
-        return super().is_settled()
+    # An old worker leaves the withdrawals to a later one.
+
+    def has_asked(self):
+        return self.is_worker_old or super().has_asked()
+
+    def wait_settled(self):
+        if self.is_worker_old:
+            self.wait_none("postbag_command WHERE state = 'waiting'")
+        else:
+            super().wait_settled()
 
     def test_no_command_is_wrongly_expired(self):
         self.play()

@@ -278,11 +278,12 @@ class Case(test_restores_relay.Case):
             raise
 
     def verdicts(self):
-        """Maps each command to the gateway's answer to its withdrawal."""
+        """Maps each command to the last answer to its withdrawal."""
         return {json.loads(bytes(payload))["id"]: json.loads(bytes(reply))
                 for payload, reply in self.sql(
                     "SELECT payload, reply FROM postbag_request"
-                    " WHERE name = 'withdraw' AND state = 'answered'")}
+                    " WHERE name = 'withdraw' AND state = 'answered'"
+                    " ORDER BY number")}
 
     def probe(self, *boards):
         """Waits until these gateways have handled what was sent before."""

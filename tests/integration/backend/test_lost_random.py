@@ -50,13 +50,16 @@ class Run(stalls.Case):
     def start_worker(self):
         self.running = self.run_worker()
 
+    def start_again(self, board):
+        board.start()
+
     def kill(self, board):
         board.relay.kill()
-        board.start()
+        self.start_again(board)
 
     def restart(self, board):
         board.relay.end()
-        board.start()
+        self.start_again(board)
 
     def kill_worker(self):
         self.running.kill()
@@ -91,17 +94,31 @@ class Run(stalls.Case):
         self.assertEqual(self.withdrawn & ran - self.forgotten, set(),
                          "these commands were withdrawn, and have run")
 
-    def is_settled(self):
+    def has_asked(self):
         return not self.sql(
-            "SELECT 1 FROM postbag_request WHERE state = 'waiting'"
-            " UNION SELECT 1 FROM postbag_command WHERE state = 'waiting'"
-            " UNION SELECT 1 FROM postbag_withdrawal")
+            "SELECT 1 FROM postbag_withdrawal WHERE id NOT IN (SELECT id FROM"
+            " postbag_command WHERE state = 'waiting' AND expires_ms IS NULL)")
+
+    def wait_none(self, source):
+        try:
+            self.wait(lambda: not self.sql(f"SELECT 1 FROM {source}"),
+                      f"no row of {source}")
+        except AssertionError as error:
+            error.add_note(str(self.sql(f"SELECT * FROM {source}")))
+            raise
+
+    def wait_settled(self):
+        self.wait_none("postbag_command WHERE state = 'waiting'")
+        self.wait_none("postbag_withdrawal")
+        self.wait_none("postbag_request WHERE state = 'waiting'")
 
     # ---- a round ----
 
     def cause_faults(self):
         for board in self.boards:
-            while self.random.random() < 0.3:
+            # A gateway whose replies are lost has the most to forget.
+            chance = 0.55 if board.link.mode is Mode.UNHEARD else 0.2
+            while self.random.random() < chance:
                 fault = self.random.choice(self.GATEWAY_FAULTS)
                 self.note(fault, board.name)
                 getattr(self, fault)(board)
@@ -157,10 +174,11 @@ class Run(stalls.Case):
             board.link.change(Mode.UP)
             # After many connections, a health report can take minutes.
             board.call("put", f"gw/{board.name}/data", "-m", "back")
-        self.wait(self.is_settled, "all is settled")
+        self.wait_settled()
         self.check()
+        remembered = self.withdrawn - self.forgotten
         for board, command in self.commands:
-            if command in self.withdrawn and self.random.random() < 0.5 and (
+            if command in remembered and self.random.random() < 0.5 and (
                     copies := board.link.copies_of(command)):
                 self.note("late copy", command)
                 board.repeat(copies[:1])
@@ -173,6 +191,9 @@ class Run(stalls.Case):
         # These may meet a gateway that is away, or end before they are sent.
         new += self.queue_commands() if self.random.random() < 0.3 else []
         self.end_commands(new)
+        # Otherwise a late reply mostly comes first, and spares the request.
+        if self.random.random() < 0.8:
+            rig.wait_for(self.has_asked, "the requests", interval=0.05)
         self.change_links(Mode.UP, Mode.UP, Mode.UNHEARD, Mode.STALLED)
         # The faults then hit the withdrawals at different stages.
         time.sleep(self.random.uniform(0, 0.8))
@@ -198,11 +219,17 @@ class Outages(Run):
     def test_no_command_stays_unknown(self):
         self.play()
 
+    def start_again(self, board):
+        """A relay that ends between taking the lease and storing its run may
+        leave a command `unknown`, so the next fault waits for the run."""
+        epoch, = board.sql("SELECT epoch FROM outbox_dest")
+        board.start()
+        rig.wait_for(lambda: board.sql(
+            "SELECT 1 FROM inbox_run WHERE epoch > ?", epoch), "the run")
+
     def settle(self):
         super().settle()
-        self.wait(lambda: not self.sql(
-            "SELECT 1 FROM postbag_command WHERE state = 'unknown'"),
-            "no command is unknown")
+        self.wait_none("postbag_command WHERE state = 'unknown'")
         ran = self.ran()
         for command, state in self.sql(
                 "SELECT id, state FROM postbag_command"):
@@ -211,7 +238,7 @@ class Outages(Run):
 
 class Forgetful(Run):
     """Both sides can also lose data."""
-    GATEWAY_FAULTS = [*Run.GATEWAY_FAULTS, "migrate", "replace",
+    GATEWAY_FAULTS = [*Run.GATEWAY_FAULTS, "migrate", "replace", "prune",
                       *["prune", "restore_in_place", "restore_file"] * 2]
     SERVER_FAULTS = [*Run.SERVER_FAULTS, *["restore_server"] * 3]
 
@@ -228,15 +255,18 @@ class Forgetful(Run):
 
     def begin_round(self):
         for board in self.boards:
-            if self.random.random() < 0.7:
-                self.back_up_gateway(board)
-            if self.random.random() < 0.25:
-                self.note("migrate", board.name)
-                self.migrate(board)
             # A start brings the server a newer mark at once.
-            if self.random.random() < 0.7:
+            if self.random.random() < 0.8:
                 self.restart(board)
         self.probe(*self.boards)
+        for board in self.boards:
+            if self.random.random() < 0.7:
+                self.back_up_gateway(board)
+            if self.random.random() < 0.15:
+                self.note("migrate", board.name)
+                self.migrate(board)
+                self.restart(board)
+                self.probe(board)
         return super().begin_round()
 
     def queue_commands(self):
