@@ -98,14 +98,6 @@ class Alerts:
         self.assert_alerts((DARK, "warning"),
                            *((LOSING, "warning", each) for each in LOSSES))
 
-    def test_one_loss_among_50000_gateways_is_first_and_alerts(self):
-        self.add_fleet(50000, away=2000)
-        self.report("gw-140000", "limit_drops")
-        self.assertEqual(self.names("/")[0], "gw-140000")
-        self.assert_alerts(
-            (DARK, "warning"), ("PostbagGatewaysUnlisted", "warning"),
-            (LOSING, "warning", "gw-140000"))
-
     def test_loss_alerts_although_critical_gateways_fill_the_limit(self):
         scene.receive(self.db, health(problems={"stalled": "CRITICAL"}))
         self.report("b", "limit_drops")
@@ -151,6 +143,14 @@ class Alerts:
 
 
 class Sqlite(test_page.OnSqlite, Alerts, Case):
+    def test_one_loss_among_50000_gateways_is_first_and_alerts(self):
+        self.add_fleet(50000, away=2000)
+        self.report("gw-140000", "limit_drops")
+        self.assertEqual(self.names("/")[0], "gw-140000")
+        self.assert_alerts(
+            (DARK, "warning"), ("PostbagGatewaysUnlisted", "warning"),
+            (LOSING, "warning", "gw-140000"))
+
     def test_night_is_not_critical_but_a_large_outage_is(self):
         unlisted = "PostbagGatewaysUnlisted"
         self.add_fleet(50000, away=2500)
