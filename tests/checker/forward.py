@@ -330,3 +330,10 @@ class ForwardEpisode(SuiteEpisode):
         for rule in model.AT_THE_END:
             self._record(rule(view))
         super()._judge_end()
+
+    def _judge_values(self, healed):
+        """Live values need the relay, which _judge_end has stopped."""
+        relay = self.world.relay
+        if "POSTBAG_TEST_VALUES" in relay.environment:
+            relay.start()
+            super()._judge_values(healed)
