@@ -271,7 +271,8 @@ struct postbag_transport_ops {
     unsigned (*arrived_qos)(struct postbag_transport *t);
     /** Return the Session Expiry Interval in seconds: the one in the CONNACK,
         or else the requested one.  Called after the event `up`, for MQTT 5
-        only. */
+        only.  With option clean_session, it is also called before the first
+        `connect`.  Then return 0, unless your own settings need a session. */
     uint32_t (*session_expiry)(struct postbag_transport *t);
     /** Called from within the event `arrived`, and only there, when the message
         must not be acknowledged.  Try to leave out the PUBACK of this QoS 1

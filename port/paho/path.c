@@ -101,8 +101,8 @@ static void take_sample(struct paho *t, struct sample *s)
         t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd, s);
     s->is_up = t->fd >= 0;
     s->is_lost = t->state == LINK_LOST;
-    s->is_awaiting = t->ungranted > 0 ||
-                     (t->used_slots > 0 && t->request.session_expiry_s > 0);
+    s->is_awaiting =
+        t->ungranted > 0 || (t->used_slots > 0 && t->request.receive_max > 0);
     if (s->is_up && surplus(s) < t->download.base)
         restart_download(t, s);
     s->incoming = s->is_up ? surplus(s) - t->download.base : 0;

@@ -186,7 +186,8 @@ void postbag__connection_attach_inbound(
 {
     c->receive = receive;
     c->receive_arg = arg;
-    c->link.options.session_expiry_s = c->ctx->config->session_expiry_s;
+    c->link.options.session_expiry_s =
+        c->ctx->config->clean_session ? 0 : c->ctx->config->session_expiry_s;
     c->link.options.receive_max = RECEIVE_MAX;
 }
 

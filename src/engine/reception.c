@@ -68,7 +68,11 @@ static int receive(
     unsigned qos = 1;
     int err;
 
-    if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
+    /* The broker redelivers nothing in a clean session.  So a command that cannot be
+     * stored now must wait in memory, as one with QoS 0 does. */
+    if (in->ctx->config->clean_session)
+        qos = 0;
+    else if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
         qos = t->ops->arrived_qos(t);
     if (qos > 0 && postbag__redelivery_is_due(&in->redelivery, generation))
         return postbag__redelivery_note(
@@ -119,6 +123,7 @@ static int prepare(struct inbound *in, uint32_t max_payload)
         .retry_cap_ms = config->retry_cap_ms,
         .max_attempts = config->max_attempts,
         .reply_dead = config->reply_dead,
+        .clean_session = config->clean_session,
     };
     struct postbag_fault why;
     int err =

@@ -46,7 +46,7 @@ static int check_inbox(
         c->identity, c->no_identity, &ctx->db->fault);
 
     if ((c->inbound != NULL || c->single_connection) && c->inbox_keep_s != 0 &&
-        c->inbox_keep_s < c->session_expiry_s)
+        c->inbox_keep_s < c->session_expiry_s && !c->clean_session)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "inbox_keep_s (%lu) is less than session_expiry_s (%lu): a command"
             " that is redelivered after a longer outage is handled twice",
@@ -109,6 +109,13 @@ static int check_client_ids(const struct engine_context *ctx)
         " would keep disconnecting each other");
 }
 
+/* A delayed will keeps the session alive for that time, with its queue. */
+static int needs_session(struct postbag_transport *t)
+{
+    return t != NULL && POSTBAG__TRANSPORT_HAS(t->ops, session_expiry) &&
+           t->ops->session_expiry(t) != 0;
+}
+
 static void log_transport_warning(const struct engine_context *ctx)
 {
     struct postbag_transport *t = ctx->config->transport;
@@ -168,6 +175,10 @@ static int check_broker_options(struct settings *s)
     int err = POSTBAG_OK;
 
     log_transport_warning(ctx);
+    if (ctx->config->clean_session && (needs_session(ctx->config->transport) ||
+                                          needs_session(ctx->config->inbound)))
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "option clean_session: will_delay_s needs a lasting session");
     s->is_single = ctx->config->single_connection != 0;
     if (ctx->config->profile[0] != '\0')
         err = postbag__profile_named(

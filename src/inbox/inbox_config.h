@@ -26,6 +26,7 @@ struct inbox_config {
     /* The option inbox_loop_limit, which ends feedback loops in which a handler's
      * messages come back as commands (loops/loops.h).  0 means no limit. */
     uint32_t loop_limit;
+    uint32_t clean_session;
     const char *identity;
     const char *no_identity;
     const char *health_topic;          /* NULL or "" if there is none */

@@ -54,8 +54,9 @@ static void lose(
         return;
     postbag__printable(topic, sizeof(topic), f->topic);
     postbag__log(q->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
-        "a QoS 0 command on %s is lost: %s; send commands with QoS 1", topic,
-        why);
+        "a QoS 0 command on %s is lost: %s; send commands with QoS 1, and"
+        " without clean_session",
+        topic, why);
 }
 
 /* ---- copying a frame ---- */

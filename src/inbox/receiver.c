@@ -317,8 +317,10 @@ static int store_for(
     }
     /* Record this retained command, and find out whether it was received before.  A
      * command that will be stored as dead is not recorded.  That gives it another
-     * chance if it arrives again after the options have changed. */
-    if (a.is_retained && a.dead == NULL)
+     * chance if it arrives again after the options have changed.  Nor is one without
+     * an id in a clean session: it is a state, which comes again at each connect. */
+    if (a.is_retained && a.dead == NULL &&
+        !(r->config.clean_session && identity->is_random))
         err = postbag__retained_note(
             &r->db, r->config.port, who->name, d->frame, identity, &is_known);
     if (err != POSTBAG_OK || is_known) {

@@ -28,6 +28,11 @@ static void log_filter(const struct session *s, int level,
         "inbound link: filter %s: %s%s", text, what, detail);
 }
 
+static int is_lasting(const struct session *s)
+{
+    return s->link->options.session_expiry_s != 0;
+}
+
 /* ---- the list in the database ---- */
 
 /* An MQTT client cannot ask the broker for its session's filters.  So
@@ -108,13 +113,13 @@ static int is_stored(const struct session *s, const struct arena *list)
            memcmp(s->stored.bytes, list->bytes, list->used) == 0;
 }
 
-/* Saves the session's filters if they have changed.  A stored list that could not
+/* Saves a lasting session's filters if they have changed.  A stored list that could not
  * be read is never overwritten.  A failed save is retried later, and does not delay
  * commands. */
 static void save(struct session *s, int64_t now_us)
 {
     struct arena list = {0};
-    int err = s->is_loaded ? make_list(s, &list) : POSTBAG_OK;
+    int err = s->is_loaded && is_lasting(s) ? make_list(s, &list) : POSTBAG_OK;
 
     if (err == POSTBAG_OK && list.bytes != NULL && !is_stored(s, &list))
         err = write_list(s->lease, s->server, &list);
@@ -304,7 +309,7 @@ static void begin_connection(struct session *s, int64_t now_us)
     }
     check_expiry(s);
     if (!l->info.session_present) {
-        if ((had_session || s->stored.bytes != NULL) &&
+        if (is_lasting(s) && (had_session || s->stored.bytes != NULL) &&
             postbag__meter_count(&s->meter->sessions_lost, now_us))
             postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
                 "inbound link: the broker reports no session: unless it kept"

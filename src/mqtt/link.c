@@ -568,12 +568,12 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
         l->proved = 1;
         /* This log line is about receiving, so it calls every receiving link
          * "inbound".  That includes the link named "outbound", if
-         * single_connection is set.  A link with a persistent session is a
+         * single_connection is set.  A link with a Receive Maximum is a
          * receiving link: it gets commands or messages to forward. */
         if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",
-                l->options.session_expiry_s != 0 ? "inbound" : l->options.name);
+                l->options.receive_max != 0 ? "inbound" : l->options.name);
         l->is_subscribed = 1;
         return LINK_SAME;
     }

@@ -66,6 +66,8 @@ class Episode:
         self.card_waits = {}
         # How many delivered messages were purged, if the run outlives keep_s.
         self.purged = None
+        # The commands that a clean session must drop, since no relay ran.
+        self.old_commands = []
 
     def run(self):
         try:
@@ -119,6 +121,8 @@ class Episode:
         self._note(f"{relay.name}: {event}")
         if event.name == "audit":
             self._audit()
+        elif event.name == "commands" and "clean_session" in self.plan.options:
+            self._command_clean_session(event)
         elif event.name in HARMLESS:
             world.apply(event)
         else:
@@ -131,6 +135,16 @@ class Episode:
             self._record(self._exited())
         for relay in world.relays:
             relay.proxy.raise_failure()
+
+    def _command_clean_session(self, event):
+        """Any fault may lose a command that is sent to a clean session."""
+        world = self.world
+        before = len(world.commanded)
+        world.apply(event)
+        if self.plan.features & set(self.plan.faults):
+            world.excused.update(world.commanded[before:])
+        if not any(relay.is_running() for relay in world.relays):
+            self.old_commands += world.commanded[before:]
 
     def _judge_server(self):
         if names := self.world.consumer.reported_losses():
@@ -277,6 +291,8 @@ class Episode:
             world.devices[0].stored_by_relay))
         for relay in world.relays:
             self._record(model.wrong_values(relay.proxy.values))
+            self._record(model.queued_in_a_clean_session(
+                self.old_commands, relay.proxy.commands))
             view = self._view(relay, reported=True)
             for rule in model.AT_THE_END:
                 self._record(rule(view))

@@ -846,6 +846,11 @@ def wrong_values(values):
         last[process] = number
 
 
+@rule(3, "an old command arrived in a clean session")
+def queued_in_a_clean_session(sent_while_away, arrived):
+    return sorted(map(repr, set(sent_while_away) & set(arrived)))
+
+
 @rule(4, "live values do not arrive on a healthy link")
 def missing_values(values, log, connected_s):
     """`values` have arrived since the faults ended.  The last three must have
@@ -975,7 +980,8 @@ def false_alarm(view, report, happened):
         "name": trail.name.startswith("clone") and view.state.dead(),
         "lease": trail.kills or trail.rewinds,
         "database_changes": trail.rewinds,
-        "sessions_lost": "kill_broker" in happened,
+        "sessions_lost": "kill_broker" in happened and not any(
+            "clean_session" in applied for _, applied in trail.options),
         "receipts_expired": any(message.ttl_ms and (
             view.had(message, "lost") or view.may_count_as_dropped(message))
             for message in trail.sends) or trail.rewinds,

@@ -83,6 +83,10 @@ class Controls(unittest.TestCase):
         for count in (0, 2, 4):
             self.assertTrue(model.missing_values(values[:count], "", 1))
 
+    def test_clean_session_must_not_get_a_command_of_an_absence(self):
+        self.assertFalse(model.queued_in_a_clean_session([b"c1"], [b"c2"]))
+        self.assertTrue(model.queued_in_a_clean_session([b"c1"], [b"c1"]))
+
     def test_delivered_message_must_be_kept_for_keep_s(self):
         self.trail.options = [(0, {**OPTIONS, "keep_s": 5})]
         sent_at = self.send(self.put()).at

@@ -16,6 +16,7 @@
 
 #include "ini/transports.h"
 #include "postbag/linux.h"
+#include "remote.h"
 #include "text.h"
 
 static int no_storage(void *ctx, const char *path)
@@ -66,6 +67,20 @@ static int try_consumer(const struct config *c,
            try_engine(c, engine, why);
 }
 
+int ini_check_session(const struct config *c)
+{
+    for (int i = 0; i < c->section_count && c->engine.clean_session; i++) {
+        const struct section *s = &c->sections[i];
+
+        if (s->type == SECTION_FORWARD || postbag__remote_is_section(s))
+            return config_report(c, POSTBAG_EINVAL,
+                "%s:%d: [%s %s] cannot be combined with clean_session", c->path,
+                s->line, s->type == SECTION_FORWARD ? "forward" : "consumer",
+                s->name);
+    }
+    return POSTBAG_OK;
+}
+
 int ini_check_options(const struct config *c)
 {
     struct postbag_fault why = {0};
@@ -80,7 +95,7 @@ int ini_check_options(const struct config *c)
             return config_report(c, POSTBAG_EINVAL, "%s:%d: [consumer %s]: %s",
                 c->path, s->line, s->name, why.text);
     }
-    return POSTBAG_OK;
+    return ini_check_session(c);
 }
 
 /* Returns the path of the PIN file that a pkcs11: URI names, stored in `path`.

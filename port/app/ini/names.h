@@ -24,6 +24,7 @@
 #define config_wipe postbag__config_wipe
 #define ini_begin postbag__ini_begin
 #define ini_check_options postbag__ini_check_options
+#define ini_check_session postbag__ini_check_session
 #define ini_consumer_configure postbag__ini_consumer_configure
 #define ini_line_read postbag__ini_line_read
 #define ini_literal postbag__ini_literal

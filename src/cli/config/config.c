@@ -12,6 +12,8 @@ uint32_t config_session_expiry_s(const struct postbag_config *engine)
 {
     const char *standard = option_find("postbag", "session_expiry_s")->standard;
 
+    if (engine->clean_session)
+        return 0;
     return engine->session_expiry_s != 0
                ? engine->session_expiry_s
                : (uint32_t)strtoul(standard, NULL, 10);

@@ -16,7 +16,8 @@
  * - each %n in the other options, except in passwords and `exec` */
 int config_for(const struct config *c, const char *name, struct config *out);
 
-/* Return the option session_expiry_s, or its default if it is not set. */
+/* Return the option session_expiry_s, or its default if it is not set.  With
+ * clean_session, return 0. */
 uint32_t config_session_expiry_s(const struct postbag_config *engine);
 
 /* Hashes of the option values, with which a reload detects changes.

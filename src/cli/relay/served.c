@@ -23,6 +23,7 @@
 #include "config/no_proxy.h"
 #include "config/rules.h"
 #include "engine/postbag.h"
+#include "ini/check.h"
 #include "ini/new_database.h"
 #include "ini/production.h"
 #include "ini/transports.h"
@@ -560,6 +561,8 @@ int served_apply(struct served *d, const struct config *c)
     static struct config own;
     int code = config_for(c, d->name, &own);
 
+    if (code == CLI_OK)
+        code = cli_exit_code(ini_check_session(&own));
     if (code == CLI_OK)
         code = forwards_check(&own);
     int is_done = code != CLI_OK || change_in_place(d, &own);

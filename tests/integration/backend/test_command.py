@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -107,6 +108,30 @@ class Case(rig.Case):
 
 
 class Short(Case):
+    def test_receipts_and_commands_work_in_clean_sessions(self):
+        broker = self.broker()
+        self.start("run", broker.uri())
+        for name, single, version in ("a", 0, 5), ("b", 1, 5), ("c", 1, 4):
+            relay = self.relay(
+                name, broker.uri(), ["1"],
+                f"clean_session = 1\nsingle_connection = {single}\n"
+                f"receipt_topic = gw/{name}/receipts\nreceipt_s = 1",
+                f"mqtt_version = {version}")
+            relay.wait_err("inbound link: subscribed")
+            relay.signal(signal.SIGHUP)
+            relay.wait_err("outbound link: connected", 2)
+            self.call("put", f"{name}.db", f"gw/{name}/data", "-m2",
+                      program=[rig.COMMAND])
+
+            def is_confirmed():
+                status, = json.loads(self.call(
+                    "status", f"--config={name}.ini", "-o", "json",
+                    program=[rig.COMMAND]))["destinations"]
+                return (status["delivered"], status["unconfirmed"]) == (2, 0)
+            rig.wait_for(is_confirmed, "the receipts", interval=0.1)
+        self.assertEqual(self.call("send", "b", "echo", "-mhi", "--wait"),
+                         "hi")
+
     def test_production_ini_works_with_an_acl_that_isolates_each_gateway(self):
         Path("acl").write_text("pattern readwrite gw/%u/#\n"
                                "user backend\ntopic readwrite gw/#\n")
