@@ -39,6 +39,10 @@ add_executable(postbag_example_meter examples/meter/meter.c)
 target_link_libraries(postbag_example_meter PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
+add_executable(postbag_example_barrier examples/barrier.c)
+target_link_libraries(postbag_example_barrier PRIVATE
+  postbag::paho postbag::linux postbag::postbag postbag_build)
+
 add_executable(postbag_example_mainloop examples/mainloop.c)
 target_link_libraries(postbag_example_mainloop PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)

@@ -16,8 +16,10 @@ import pages
 import rig
 from reader import Reader
 
-GUIDE = pages.read("docs/guides/existing-firmware.md")
+PAGE = "docs/guides/existing-firmware.md"
+GUIDE = pages.read(PAGE)
 EXAMPLE = Path(pages.ROOT, "boards/host/examples/meter")
+DAEMON = Path(__file__).with_name("pasted") / "daemon.c"
 KILLS = 20 if rig.FULL else 3
 OLD_READINGS, OLD_CREDIT = [(1, 10), (2, 20)], 7
 REFUSAL = "addWh must be an integer from 1 to 100000"
@@ -252,6 +254,58 @@ class Meter(rig.Case):
         self.server = self.subscriber(self.mosquitto, name="late",
                                       topic="acme/+/status", kind=Message)
         wait_status("offline")
+
+    def build_daemon(self):
+        code = pages.only_block(PAGE, "### Options in C", "c")
+        code = code.replace("/var/lib/acme/mqtt.db", self.db_path).replace(
+            "tcp://127.0.0.1:1883", self.mosquitto.uri())
+        Path(self.folder, "daemon.c").write_text(
+            code + DAEMON.read_text("utf-8"), "utf-8")
+        subprocess.run(["make", "-s", "-f", EXAMPLE / "Makefile", "daemon"],
+                       cwd=self.folder, check=True,
+                       env={**os.environ, **self.env})
+        self.program = Path(self.folder, "daemon")
+
+    def test_daemon_with_options_in_c_acts_like_a_plain_client(self):
+        def send(*payloads):
+            for payload in payloads:
+                subprocess.run(self.mosquitto.client(
+                    "mosquitto_pub", "-V", "mqttv311", "-t",
+                    "acme/M42/heat/set", "-m", payload),
+                    check=True, timeout=rig.WAIT_S)
+
+        def wait_status(*states):
+            rig.wait_for(lambda: self.received("status") == list(states),
+                         str(states))
+        self.prepare()
+        self.build_daemon()
+        daemon = self.start()
+        wait_status("online")
+        commands = ["ON", "ON", '{"id":7,"t":20}', '{"id":7,"t":21}']
+        send(*commands)
+        daemon.wait_out("21")
+        self.assertEqual(daemon.end(), 0)
+        self.assertEqual(daemon.out().splitlines(), commands)
+        wait_status("online", "offline")
+        send("old")
+        daemon = self.start()
+        send("new")
+        daemon.wait_out("new")
+        self.assertEqual(daemon.out(), "new\n")
+        wait_status("online", "offline", "online")
+        self.assertEqual(set(re.findall(
+            r"from M42 \(d0, (q\d, r\d)", self.mosquitto.err())), {"q0, r1"})
+
+    def test_relay_sends_the_outbox_after_a_fallback(self):
+        self.prepare()
+        self.assertEqual(self.start().end(), 0)
+        self.database().put("left", topic="acme/M42/left")
+        config = Path(self.folder, "meter.ini")
+        config.write_text(
+            config.read_text("utf-8").partition("[consumer")[0], "utf-8")
+        subprocess.run([rig.COMMAND, "relay", "--once", "--config", config],
+                       cwd=self.folder, check=True, timeout=rig.WAIT_S)
+        rig.wait_for(lambda: self.received("left") == ["left"], "the message")
 
 
 if __name__ == "__main__":

@@ -86,9 +86,11 @@ class Configurations(rig.Case):
         self.assertTrue(replying)
         # The meter's server reads plain JSON over MQTT 3.1.1, where that
         # answer would be an empty message.  Its handler reports failures.
+        # The same holds for the barrier.
         self.assertCountEqual([path.name for path in replying
                                if "reply_dead = 1" not in texts[path]],
-                              ["meter.ini", "existing-firmware.md"])
+                              ["meter.ini", "barrier.c",
+                               "existing-firmware.md"])
 
 
 class WithBackEnd(Case):
