@@ -3,6 +3,7 @@
 #include "admin/resend_store.h"
 
 #include "base/error.h"
+#include "inbox/mark.h"
 #include "outbox/receipt_store.h"
 
 #define OF_LANE " WHERE dest = ?1 AND lane = ?2"
@@ -52,6 +53,8 @@ static int take_back(const struct dest *d, const int64_t *upto)
             " (SELECT first_seq - 1 FROM outbox_dest WHERE name = ?1),"
             " (SELECT ifnull(min(seq) - 1, 0) FROM outbox)))" OF_LANE,
             SQL_TEXT(d->name), SQL_INT(i), SQL_INT(upto[i]));
+    if (err == POSTBAG_OK)
+        err = postbag__runs_skip_epoch(d->db, d->name);
     if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(d->db,

@@ -144,6 +144,16 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
     return err;
 }
 
+static int on_acquire(void *engine, int64_t epoch)
+{
+    struct engine *e = engine;
+    int err = postbag__sender_store_source(&e->sender);
+
+    return err == POSTBAG_OK && e->inbound.receiver != NULL
+               ? e->inbound.ops->add_run(&e->inbound.run, epoch)
+               : err;
+}
+
 static int open_background_jobs(struct engine *e)
 {
     const struct postbag_config *c = e->ctx.config;
@@ -153,8 +163,8 @@ static int open_background_jobs(struct engine *e)
     int err = postbag__lease_open(
         &e->lease, &e->db, &e->shared, &e->log, c->dest, c->lease_ms);
 
-    e->lease.on_acquire = postbag__sender_store_source;
-    e->lease.arg = &e->sender;
+    e->lease.on_acquire = on_acquire;
+    e->lease.arg = e;
     postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
     if (err == POSTBAG_OK)
         err = postbag__housekeeper_open(

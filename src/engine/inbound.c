@@ -14,7 +14,8 @@ void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     in->session.consumers = consumers;
     in->run = (struct inbox_run){.lease = ctx->lease,
         .consumers = consumers,
-        .identity = ctx->config->identity};
+        .identity = ctx->config->identity,
+        .retry_us = INT64_MAX};
     in->polling.link = &connection->link;
     in->polling.lease = ctx->lease;
     in->polling.consumers = consumers;

@@ -36,6 +36,7 @@ struct inbound_ops {
     void (*flush)(struct inbound *in, int64_t now_us);
     int64_t (*deadline)(const struct inbound *in);
     void (*report)(const struct inbound *in, struct live_facts *facts);
+    int (*add_run)(struct inbox_run *r, int64_t epoch);
     void (*make_mark)(struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
     int (*start_workers)(struct worker_pool *pool);
     void (*stop_workers)(struct worker_pool *pool);

@@ -227,6 +227,7 @@ void postbag__reception_install(struct inbound *in)
         .flush = flush,
         .deadline = deadline,
         .report = report,
+        .add_run = postbag__run_add,
         .make_mark = postbag__mark_make,
         .start_workers = postbag__worker_pool_start,
         .stop_workers = postbag__worker_pool_stop,

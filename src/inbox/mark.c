@@ -8,7 +8,7 @@
 #include "base/config.h"
 #include "schema/on_demand_sql.h"
 
-enum { KEPT_RUNS = 256, RETRY_US = 1000 * 1000 };
+enum { KEPT_RUNS = 256, CREATIONS = 8, RETRY_US = 1000 * 1000 };
 
 static int answers_requests(const struct consumers *c)
 {
@@ -27,18 +27,36 @@ static int keeps_ids(const char *identity)
            strcmp(identity, postbag__config_default("identity")) == 0;
 }
 
-static int add_rows(const struct inbox_run *r)
+/* Empties the table, unless it has runs that still count.
+ *
+ * A copy from before a schema change has a lower schema_version, and each restore
+ * through SQLite raises that by one.  So that it cannot reach the new run's value, the
+ * table is created several times. */
+static int prepare_table(struct db *db)
+{
+    /* The other tables would end the run if they appeared later. */
+    int err = postbag__exec(db,
+        CREATE_INBOX_RUN ";" CREATE_INBOX_REPLY ";" CREATE_INBOX_DEAD_REPLY
+                         ";" CREATE_OUTBOX_OVERTAKEN);
+
+    if (err == POSTBAG_OK)
+        err = SQL_FIND(db,
+            "SELECT 1 FROM main.inbox_run WHERE schema_version = " MARK_SCHEMA);
+    for (int i = 0; i < CREATIONS && err == 0; i++)
+        err = postbag__exec(db, "DROP TABLE main.inbox_run;" CREATE_INBOX_RUN);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static int add_rows(struct inbox_run *r, int64_t epoch)
 {
     const struct lease *l = r->lease;
-    /* The other two tables would end the run if they appeared later. */
-    int err = postbag__exec(l->db,
-        CREATE_INBOX_RUN ";" CREATE_INBOX_REPLY ";" CREATE_INBOX_DEAD_REPLY);
+    int err = prepare_table(l->db);
 
     if (err == POSTBAG_OK)
         err = SQL_RUN(l->db,
-            "DELETE FROM main.inbox_run WHERE schema_version <> " MARK_SCHEMA
-            " OR dest = ?1 AND epoch NOT BETWEEN ?2 - ?3 AND ?2 - 1",
-            SQL_TEXT(l->dest), SQL_INT(l->epoch), SQL_INT(KEPT_RUNS));
+            "DELETE FROM main.inbox_run"
+            " WHERE dest = ?1 AND epoch NOT BETWEEN ?2 - ?3 AND ?2 - 1",
+            SQL_TEXT(l->dest), SQL_INT(epoch), SQL_INT(KEPT_RUNS));
     for (size_t i = 0; i < r->consumers->count && err == POSTBAG_OK; i++) {
         const struct consumer *who = &r->consumers->list[i];
 
@@ -48,43 +66,62 @@ static int add_rows(const struct inbox_run *r)
             " arrival, consumer, filter, keeps_ids)"
             " VALUES (random() & 0xffffffffff | 0x1000000000, ?1, ?2,"
             " " MARK_SCHEMA ", " MARK_ARRIVAL ", ?3, ?4, ?5)",
-            SQL_TEXT(l->dest), SQL_INT(l->epoch), SQL_TEXT(who->name),
+            SQL_TEXT(l->dest), SQL_INT(epoch), SQL_TEXT(who->name),
             SQL_TEXT(who->filter),
             SQL_INT(keeps_ids(who->identity ? who->identity : r->identity)));
     }
     /* On a full disk, the rows could fit into the WAL and then block its checkpoint. */
-    return err == POSTBAG_OK ? postbag__db_check_room(l->db, l->shared->port, 0)
-                             : err;
+    if (err == POSTBAG_OK)
+        err = postbag__db_check_room(l->db, l->shared->port, 0);
+    r->number = err == POSTBAG_OK ? postbag__last_rowid(l->db) : 0;
+    return err;
+}
+
+int postbag__run_add(struct inbox_run *r, int64_t epoch)
+{
+    struct db *db = r->lease->db;
+
+    /* If the lease's commit has failed with the run, it is now tried without. */
+    if (r->epoch == epoch || !answers_requests(r->consumers))
+        return POSTBAG_OK;
+    r->epoch = epoch;
+    r->retry_us = INT64_MAX;
+    int err = postbag__exec(db, "SAVEPOINT run");
+    if (err == POSTBAG_OK && add_rows(r, epoch) != POSTBAG_OK)
+        err = postbag__exec(db, "ROLLBACK TO run");
+    return err;
 }
 
 /* The commit is synced, because the server will rely on the run. */
 static void begin_run(struct inbox_run *r, int64_t now_us)
 {
     int err = postbag__lease_begin(r->lease, DB_FULL);
-    int64_t number = 0;
 
-    if (err == POSTBAG_OK) {
-        err = add_rows(r);
-        number = postbag__last_rowid(r->lease->db);
-        err = postbag__lease_end(r->lease, err);
-    }
-    r->number = err == POSTBAG_OK ? number : 0;
-    r->epoch = err == POSTBAG_EBUSY ? 0 : r->lease->epoch;
-    r->retry_us = now_us + (err == POSTBAG_EBUSY ? RETRY_US : 0);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(r->lease, add_rows(r, r->lease->epoch));
+    if (err != POSTBAG_OK)
+        r->number = 0;
+    r->retry_us = err == POSTBAG_EBUSY ? now_us + RETRY_US : INT64_MAX;
 }
 
 void postbag__run_step(struct inbox_run *r, int64_t now_us)
 {
-    if (now_us < postbag__run_deadline(r))
-        return;
-    r->epoch = r->lease->epoch;
-    if (answers_requests(r->consumers))
+    if (now_us >= r->retry_us)
         begin_run(r, now_us);
 }
 
 int64_t postbag__run_deadline(const struct inbox_run *r)
 {
-    return r->epoch == r->lease->epoch ? INT64_MAX : r->retry_us;
+    return r->retry_us;
+}
+
+int postbag__runs_skip_epoch(struct db *db, const char *dest)
+{
+    if (!postbag__has_column(db, "inbox_run", "epoch"))
+        return POSTBAG_OK;
+    return SQL_RUN(db,
+        "UPDATE main.inbox_run SET epoch = epoch + 1 WHERE dest = ?1",
+        SQL_TEXT(dest));
 }
 
 /* Returns 1 if the run counts.  Otherwise `out` stays as it is. */

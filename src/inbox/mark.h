@@ -29,19 +29,24 @@
 
 enum { MARK_SIZE = 40 };
 
-/* Set the first three fields, all borrowed, and zero the rest. */
+/* Set the first three fields, all borrowed, and retry_us.  Zero the rest. */
 struct inbox_run {
     struct lease *lease;
     const struct consumers *consumers;
     const char *identity; /* the option */
 
-    int64_t epoch;    /* of the lease for which no further attempt is due */
-    int64_t retry_us; /* the earliest time for the next attempt */
-    int64_t number;   /* a rowid of the present run, or 0 if it is not stored */
+    int64_t
+        retry_us;   /* when to store the run after a busy lock, or INT64_MAX */
+    int64_t epoch;  /* of the last call of postbag__run_add */
+    int64_t number; /* a rowid of the present run, or 0 if it is not stored */
 };
 
-/* Stores a run once for each lease.  If the disk is full, the relay goes on without
- * a run. */
+/* Call this in the transaction that acquires the lease, so that no epoch lacks its
+ * run.  If the disk is full, the relay goes on without a run. */
+POSTBAG_CHECK int postbag__run_add(struct inbox_run *r, int64_t epoch);
+/* Call this in a transaction that raises the epoch without a new owner. */
+POSTBAG_CHECK int postbag__runs_skip_epoch(struct db *db, const char *dest);
+/* Retries a run that postbag__mark_make could not store because of the write lock. */
 void postbag__run_step(struct inbox_run *r, int64_t now_us);
 int64_t postbag__run_deadline(const struct inbox_run *r);
 

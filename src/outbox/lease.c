@@ -190,7 +190,7 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     if (!row->is_ours)
         l->follows_crash = row->has_owner != 0;
     if (err == POSTBAG_OK && l->on_acquire != NULL)
-        err = l->on_acquire(l->arg);
+        err = l->on_acquire(l->arg, row->epoch + 1);
     err = postbag__lease_end(l, err);
     if (err != POSTBAG_OK)
         return err;

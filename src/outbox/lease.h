@@ -55,7 +55,7 @@ struct lease {
     /* An optional callback for the new owner's first writes.  It runs in the
      * transaction that acquires the lease, because a second transaction might never
      * get the write lock if the application writes constantly. */
-    int (*on_acquire)(void *arg);
+    int (*on_acquire)(void *arg, int64_t epoch);
     void *arg;
 
     int is_owner;

@@ -58,10 +58,9 @@ POSTBAG_CHECK int postbag__sender_open(
 /* Call this also after a failed configure or open. */
 void postbag__sender_close(struct sender *s);
 
-/* Stores the option `source` in the database.  This function is the lease's
- * on_acquire callback, so it runs in the transaction that acquires the lease.
- * `sender` points to a struct sender. */
-int postbag__sender_store_source(void *sender);
+/* Stores the option `source` in the database.  Call this in the transaction that
+ * acquires the lease. */
+int postbag__sender_store_source(struct sender *s);
 /* Call this after acquiring the lease.  The sender continues at the saved
  * cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);

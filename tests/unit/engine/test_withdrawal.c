@@ -3,6 +3,7 @@
  * mocks.  No handler replies, so the witness file notices none of the restores. */
 #include "command_fixture.h"
 
+#include "engine/postbag.h"
 #include "postbag/admin.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
@@ -108,23 +109,24 @@ static void arrive(struct engine_fixture *d, const char *id)
     arrive_from(d, "server", id);
 }
 
-static const char *ask(struct engine_fixture *d, const char *json)
+static const char *request(
+    struct engine_fixture *d, const char *topic, const char *json)
 {
     static char reply[POSTBAG_ANSWER_SIZE];
     const struct postbag_admin_config config = {.struct_size = sizeof(config),
         .db_path = d->t.path,
         .port = &d->sim.port,
         .writable = 1};
-    const struct postbag_command request = {.struct_size = sizeof(request),
+    const struct postbag_command command = {.struct_size = sizeof(command),
         .consumer = "postbag",
         .source = "server",
-        .topic = "do/withdraw",
+        .topic = topic,
         .payload = json,
         .payload_len = strlen(json)};
     struct postbag_admin *a;
 
     assert_ok(postbag_admin_open(&a, &config, NULL));
-    assert_ok(postbag_admin_answer(a, NULL, &request, reply));
+    assert_ok(postbag_admin_answer(a, NULL, &command, reply));
     postbag_admin_close(a);
     return reply;
 }
@@ -135,7 +137,7 @@ static const char *withdraw(struct engine_fixture *d, const char *id)
 
     (void)snprintf(json, sizeof(json),
         "{\"id\":\"%s\",\"topic\":\"cmd/a\",\"mark\":\"%s\"}", id, mark);
-    return ask(d, json);
+    return request(d, "do/withdraw", json);
 }
 
 /* Asserts the reply for the command "x", and that it has written nothing. */
@@ -171,6 +173,11 @@ static void offline(struct engine_fixture *d, const char *script)
 static int64_t schema_version(struct engine_fixture *d)
 {
     return sql_get(d->t.app, "PRAGMA schema_version");
+}
+
+static int refuse_once_owner(void *lease)
+{
+    return ((const struct lease *)lease)->is_owner;
 }
 
 /* ---- withdrawn ---- */
@@ -231,6 +238,42 @@ CASE(test_mark_outlasts_restarts_replies_and_other_withdrawals)
     assert_string_equal(withdraw(d, "y"), WITHDRAWN);
 }
 
+/* A kill, or a request that waits in the inbox, can follow that commit at once. */
+CASE(test_run_is_stored_in_the_commit_that_takes_the_lease)
+{
+    start_and_mark(d);
+    arrive(d, "other");
+    open_as(d, "a", "cmd/#", 1);
+    struct sqlite3 *own = d->p->engine.db.handle;
+    (void)sqlite3_commit_hook(own, refuse_once_owner, &d->p->engine.lease);
+    assert_true(postbag_step(d->p, &(int64_t){0}) <= POSTBAG_OK);
+    (void)sqlite3_commit_hook(own, NULL, NULL);
+    assert_true(d->p->engine.lease.is_owner);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_mark_outlasts_a_retained_message_that_overtakes_another)
+{
+    start_and_mark(d);
+    stop_relay(d);
+    sql_run(d->t.app, "INSERT INTO outbox(topic, payload, retain, priority)"
+                      " VALUES ('t', 'old', 1, 0), ('t', 'new', 1, 2)");
+    start(d);
+    assert_int_equal(fake_count(d->out, "t"), 2);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_mark_outlasts_a_resend)
+{
+    d->c.receipt_topic = "receipts";
+    d->c.keep_s = 3600;
+    start_and_mark(d);
+    arrive(d, "other");
+    assert_non_null(strstr(request(d, "do/resend", "{}"), "messages"));
+    start(d);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
 /* ---- stored ---- */
 
 CASE(test_command_is_stored_in_any_state_and_for_a_removed_consumer)
@@ -272,15 +315,31 @@ CASE(test_copy_from_before_a_migration_does_not_fit_the_later_mark)
     start(d);
     shell(d, "sqlite3 $db \"VACUUM INTO 'copy'\"");
     sql_run(d->t.app, "CREATE TABLE added(x)");
+    int64_t migrated = schema_version(d);
     await_report(d);
     note_mark();
-    int64_t version = schema_version(d);
     arrive(d, "x");
     offline(d, PUT_BACK);
-    assert_int_equal(schema_version(d), version);
+    assert_int_equal(schema_version(d), migrated);
     assert_refused(d, UNKNOWN("changed"));
     start(d);
     assert_refused(d, UNKNOWN("changed"));
+}
+
+/* A restore through SQLite adds one to the schema_version of its target. */
+CASE(test_restore_over_an_older_copy_does_not_fit)
+{
+    start(d);
+    shell(d, "sqlite3 $db \"VACUUM INTO 'copy'\"");
+    sql_run(d->t.app, "CREATE TABLE added(x); CREATE TABLE another(x)");
+    start_and_mark(d);
+    shell(d, "sqlite3 $db \"VACUUM INTO 'newer'\"");
+    arrive(d, "x");
+    offline(d, PUT_BACK);
+    for (int i = 0; i < 5; i++) {
+        shell(d, "sqlite3 $db '.restore newer'");
+        assert_refused(d, UNKNOWN("changed"));
+    }
 }
 
 CASE(test_migration_begins_a_new_run_with_the_next_report)
@@ -421,8 +480,7 @@ CASE(test_relay_without_requests_stores_no_run)
 CASE(test_relay_that_cannot_store_its_run_reports_only_the_stream)
 {
     start_and_mark(d);
-    sql_run(d->t.app, "CREATE TRIGGER no BEFORE INSERT ON inbox_run"
-                      " BEGIN SELECT RAISE(ABORT, 'no'); END");
+    sql_run(d->t.app, "DROP TABLE inbox_run; CREATE TABLE inbox_run(other)");
     start(d);
     assert_int_equal(strlen(reported), 6);
     assert_memory_equal(reported, mark, 6);
@@ -443,7 +501,8 @@ CASE(test_bad_arguments_are_refused)
 
     start_and_mark(d);
     for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
-        assert_non_null(strstr(ask(d, bad[i]), "{\"error\":\"withdraw "));
+        assert_non_null(strstr(
+            request(d, "do/withdraw", bad[i]), "{\"error\":\"withdraw "));
     memset(id, 'x', sizeof(id) - 1);
     assert_non_null(strstr(withdraw(d, id), "{\"error\":\"withdraw "));
     assert_string_equal(inbox(d, "id"), "");
