@@ -10,6 +10,7 @@ import unittest
 import backend  # noqa: F401
 import rig
 from postbag_backend.cli.verbs import open_database
+from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.store import breaks, commands, withdrawals
 from samples import health, message, reply
@@ -80,6 +81,12 @@ class Rules(Server):
         self.restore_unsent()
         self.assertIn("before a restore", self.call("cancel", "a", "x"))
         self.assert_state("unknown")
+        self.call("cancel", "a", "x", "--delete")
+        self.assertEqual(self.marks(), [FIRST])
+
+    def test_deleting_a_doubted_command_lets_the_withdrawal_go_out(self):
+        self.restore_unsent()
+        self.expire()
         self.call("cancel", "a", "x", "--delete")
         self.assertEqual(self.marks(), [FIRST])
 
@@ -172,18 +179,6 @@ class Rules(Server):
                 self.answer(self.lost(), payload, **more)
                 self.assert_state("unknown", detail)
 
-    def test_gateway_that_may_just_have_started_is_asked_once_more(self):
-        unsure = {"command": "unknown", "reason": "identity"}
-        for second, state, detail in ((WITHDRAWN, "expired", "never reached"),
-                                      (unsure, "unknown", "no consumer")):
-            self.sql("DELETE FROM postbag_command")
-            self.answer(first := self.lost(), unsure)
-            again, = self.requests()
-            self.assertEqual(again.payload, first.payload)
-            self.answer(again, second)
-            self.assert_state(state, detail)
-            self.assertEqual(self.requests(), [])
-
     def test_own_reply_has_precedence_in_either_order(self):
         request = self.lost()
         self.receive(reply("x", b"ok"))
@@ -251,10 +246,27 @@ class Rules(Server):
 
 
 class Sqlite(OnSqlite, Rules, unittest.TestCase):
-    pass
+    def test_doubted_command_with_a_blob_for_a_text_gets_no_request(self):
+        self.sql("INSERT INTO postbag_command(id, gateway, name)"
+                 " VALUES ('x', 'a', x'79'), (x'7a', 'a', 'z')")
+        self.fail_over()
+        self.call("cancel", "a", "--all")
+        self.assertEqual(self.requests(), [])
+        self.assert_state("unknown")
 
 
 class Postgresql(OnPostgresql, Rules, unittest.TestCase):
+    def test_verdict_does_not_wait_for_a_worker_that_stores_the_reply(self):
+        """That worker will wait for the gateway's row, which this one has."""
+        request = self.lost()
+        with contextlib.closing(open_database(self.place, False)) as other, \
+                other.transaction():
+            commands.note_replies(other, Topics(), [
+                each.message for each in wire.decode(Topics(), reply("x"))])
+            self.sql("SET lock_timeout = 1000")
+            self.answer(request, {"command": "stored"})
+        self.assert_state("answered")
+
     def test_narrow_role_cancels_by_the_recorded_doubts_and_is_warned(self):
         self.restore_unsent()
         self.start_worker()

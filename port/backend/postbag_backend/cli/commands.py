@@ -81,8 +81,7 @@ def cancel(db: Database, args: Namespace) -> int:
             elif args.id is None and args.name is None:
                 rows = rows.where("name <> ?", WITHDRAW)
             lines += _cancel(db, rows)
-            if args.delete and (
-                    count := rows.where("state = 'unknown'").delete(db)):
+            if args.delete and (count := _delete_unknown(db, rows)):
                 lines.append(
                     f"Deleted {plural(count, 'unknown ' + queue.noun)}.")
             if args.id and not lines and (counts := rows.counts(db)):
@@ -166,11 +165,8 @@ def _cancel(db: Database, rows: Selection) -> list[str]:
     queue = _with_doubts(db) if rows.queue is commands.QUEUE else rows.queue
     ended = commands.cancel(db, queue, rows.condition, *rows.values)
     sent = [each for each, state, _ in ended if state == "unknown"]
-    doubted = [each for each, state, sends in ended
-               if state == "unknown" and not sends]
-    if doubted:
-        with db.attempt():
-            withdrawals.keep(db, doubted)
+    has_doubt = any(state == "unknown" and not sends
+                    for _, state, sends in ended)
     lines, noun = [], queue.noun
     if queue.is_in_doubt != rows.queue.is_in_doubt and len(ended) > len(sent):
         log.warning("cannot check for a restore, before which a command may"
@@ -181,7 +177,7 @@ def _cancel(db: Database, rows: Selection) -> list[str]:
     if unsent := len(ended) - len(sent):
         lines.append(f"Cancelled {plural(unsent, 'unsent ' + noun)}.")
     if sent:
-        how = ("may have left before a restore" if doubted
+        how = ("may have left before a restore" if has_doubt
                else "had already left")
         lines.append(f"Cancelled {plural(len(sent), noun)} that {how}, and may"
                      " have run or may still run:")
@@ -189,6 +185,14 @@ def _cancel(db: Database, rows: Selection) -> list[str]:
         if len(sent) > MAX_NAMED:
             lines.append(f"  and more; see `{noun}s --state unknown`")
     return lines
+
+
+def _delete_unknown(db: Database, rows: Selection) -> int:
+    rows = rows.where("state = 'unknown'")
+    if rows.queue is commands.QUEUE:
+        with db.attempt():
+            withdrawals.keep(db, rows.condition, *rows.values)
+    return rows.delete(db)
 
 
 def _with_doubts(db: Database) -> commands.Queue:

@@ -40,7 +40,6 @@ DELETE FROM postbag_withdrawal WHERE (gateway, id) IN (
 RETURNING gateway, id, name, mark, coalesce((SELECT state = 'unknown'
   FROM postbag_command AS c WHERE c.id = postbag_withdrawal.id
   AND c.gateway = postbag_withdrawal.gateway), is_kept)"""
-AGAIN = "-again"  # ends the id of the second request for a command
 VOID = ""  # replaces a mark once another database has used the gateway's name
 REPLACED = ("the gateway cannot tell whether it has run, because another"
             " board, database or release has reported under its name")
@@ -59,10 +58,11 @@ def note_first_sends(db: Database, ids: list[str]) -> None:
            " DO UPDATE SET is_kept = true", True, json_array(ids))
 
 
-def keep(db: Database, ids: list[str]) -> None:
+def keep(db: Database, condition: str, *values: object) -> None:
     """These commands are withdrawn even if they are deleted first."""
-    db.run("UPDATE postbag_withdrawal SET is_kept = true WHERE id {among}",
-           json_array(ids))
+    db.run("UPDATE postbag_withdrawal SET is_kept = true WHERE (gateway, id)"
+           f" IN (SELECT gateway, id FROM postbag_command WHERE {condition})",
+           *values)
 
 
 def note_reply(db: Database, gateway: str, command: str) -> None:
@@ -111,7 +111,8 @@ def ask(db: Database, topics: Topics) -> None:
         for gateway, command, name, mark, is_open in db.run(ENDED):
             if is_open and mark == VOID:
                 _settle(db, gateway, command, "unknown", REPLACED)
-            elif is_open and mark:
+            # SQLite can hold a blob in place of a text. That was never sent.
+            elif is_open and mark and bytes not in (type(command), type(name)):
                 given = {"id": command, "mark": mark,
                          "topic": topics.join(gateway, topics.commands + name)}
                 requests.append((
@@ -126,19 +127,9 @@ def ask(db: Database, topics: Topics) -> None:
 def note_answer(db: Database, payload: bytes, reply: Message,
                 detail: str | None) -> None:
     """Applies the reply to an open request, whose own detail is `detail`."""
-    answer = control.members(reply.payload)
-    gateway = db.storable(reply.gateway)
-    request = reply.attributes["causationid"]
-    # A relay also gives this reason just after its start, until it has stored
-    # its run. So the gateway is asked once more.
-    if answer.get("reason") == "identity" and not request.endswith(AGAIN):
-        db.run("INSERT INTO postbag_request(id, gateway, name, payload)"
-               " VALUES (?, ?, ?, ?) ON CONFLICT DO NOTHING",
-               request + AGAIN, gateway, remote.WITHDRAW, payload)
-        return
-    is_withdrawn = answer.get("command") == "withdrawn"
-    _settle(db, gateway, control.members(payload)["id"],
-            "expired" if is_withdrawn else "unknown", detail or "")
+    verdict = control.members(reply.payload).get("command")
+    _settle(db, db.storable(reply.gateway), control.members(payload)["id"],
+            "expired" if verdict == "withdrawn" else "unknown", detail or "")
 
 
 def forget(db: Database, gateway: str) -> None:
@@ -163,8 +154,12 @@ def _void(db: Database, gateway: str) -> None:
 
 def _settle(db: Database, gateway: str, command: str, state: str,
             detail: str) -> None:
-    """The command's own reply has precedence, whenever it comes."""
+    """The command's own reply has precedence, whenever it comes. A worker
+    that stores it may wait for our lock on the gateway, so a mere detail does
+    not wait for that worker."""
+    lock = "{skip_locked}" if state == "unknown" else "{for_update}"
     db.run("UPDATE postbag_command SET state = ?, settled_ms = {now},"
            " detail = coalesce(detail || '; ', '') || ?"
-           " WHERE id = ? AND gateway = ? AND state = 'unknown'",
+           " WHERE number IN (SELECT number FROM postbag_command WHERE id = ?"
+           f" AND gateway = ? AND state = 'unknown' {lock})",
            state, detail, command, gateway)
