@@ -290,7 +290,8 @@ class Episode:
             set(world.commanded) - world.excused,
             world.devices[0].stored_by_relay))
         for relay in world.relays:
-            self._record(model.wrong_values(relay.proxy.values))
+            self._record(model.wrong_values(relay.proxy.values,
+                                            self.plan.retains_values))
             self._record(model.queued_in_a_clean_session(
                 self.old_commands, relay.proxy.commands))
             view = self._view(relay, reported=True)

@@ -834,14 +834,15 @@ def wait_bound(view, is_refused):
 
 
 @rule(1, "a live value is repeated, overtaken or not bare")
-def wrong_values(values):
+def wrong_values(values, retain=False):
     """`values` is Proxy.values.  A payload starts with its process's id and a
     rising number."""
     last = {}
     for first, properties, payload in values:
         process, number = map(int, payload.split()[:2])
         # The low bits of the first byte are DUP, the QoS and RETAIN.
-        if first & 15 or properties or number <= last.get(process, 0):
+        if (first & 15 != retain or properties
+                or number <= last.get(process, 0)):
             yield f"value {number} of process {process}"
         last[process] = number
 

@@ -68,6 +68,8 @@ class Controls(unittest.TestCase):
         good = [(0x30, [], b"7 1 .."), (0x30, [], b"7 5 .."),
                 (0x30, [], b"8 1 ..")]
         self.assertFalse(model.wrong_values(good))
+        self.assertTrue(model.wrong_values(good, True))
+        self.assertFalse(model.wrong_values([(0x31, [], b"7 1")], True))
         for bad in ((0x30, [], b"7 5 .."), (0x32, [], b"7 6 .."),
                     (0x30, [(0x26, ("id", "1"))], b"7 6 ..")):
             self.assertTrue(model.wrong_values([*good, bad]))
