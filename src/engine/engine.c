@@ -711,6 +711,10 @@ void postbag__engine_shut(struct engine *e)
     int was_owner = e->lease.is_owner;
     int err;
 
+    if (postbag__engine_is_drained(e) &&
+        postbag__link_is_alive(&e->out.link, now_us))
+        postbag__health_sign_off(&e->outbound.health, now_us,
+            postbag__storage_stall_reason(&e->storage, now_us));
     prepare_last_writes(e, now_us);
     stop_links(e, now_us, 1);
     postbag__delivery_log_flush(&e->sender.log, now_us, 1);

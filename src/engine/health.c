@@ -12,7 +12,7 @@
 /* REST_US is the minimum pause between health messages.  Each failure doubles the
  * pause, up to 43 minutes. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
-enum { READ_US = 60 * 1000000 };
+enum { READ_US = 60 * 1000000, HAND_OVER_US = 500 * 1000 };
 /* Reading the status visits each unconfirmed row, and a resend has very many.  So
  * the pause between two reads is at least this long for each row. */
 enum { ROW_PAUSE_US = 2000 };
@@ -263,25 +263,32 @@ static void take_news(struct health *h, const char *stalled)
     postbag__findings_set(&h->findings, FINDING_dead, s.dead);
 }
 
-void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
+/* Fills *stats, and refreshes the findings that need no read of the database. */
+static void take_findings(struct health *h, int64_t now_us, const char *stalled,
+    struct postbag_stats *stats)
 {
-    struct postbag_stats stats;
-    int64_t asked_us;
+    int64_t asked_us = postbag__sender_waits(h->sender).asked_us;
 
-    if (!is_on(h))
-        return;
     take_news(h, stalled);
-    postbag__losses_stats(h->losses, &stats);
+    postbag__losses_stats(h->losses, stats);
     postbag__findings_take_stats(
-        &h->findings, &stats, (uint32_t)(now_us / 1000000));
+        &h->findings, stats, (uint32_t)(now_us / 1000000));
     postbag__findings_set(&h->findings, FINDING_inbound,
         h->inbound_down_ms != 0 &&
             now_us / 1000 - h->inbound_down_ms >= INBOUND_GRACE_MS);
-    asked_us = postbag__sender_waits(h->sender).asked_us;
     postbag__findings_set(&h->findings, FINDING_unconfirmed,
         asked_us == 0 ? 0 : (now_us - asked_us) / 1000000);
     postbag__findings_set(
         &h->findings, FINDING_certificate, h->link->certificate);
+}
+
+void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
+{
+    struct postbag_stats stats;
+
+    if (!is_on(h))
+        return;
+    take_findings(h, now_us, stalled, &stats);
     if (now_us >= backlog_us(h) && has_drained(h, now_us))
         h->due_us = 0;
     if (now_us >= h->read_us && now_us < next_us(h))
@@ -290,6 +297,43 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
         h->due_us = 0;
     if (now_us >= next_us(h) && postbag__flow_has_room_aside(&h->sender->flow))
         publish(h, now_us, describe(h, now_us, &stats));
+}
+
+/* Waits until the transport has passed its last send on to the socket, from where it
+ * leaves even after the close.  `before` is the transport's progress before that
+ * send, or 0 if it reports none.  A dead link does not lengthen this wait. */
+static void await_socket(const struct health *h, uint64_t before)
+{
+    const struct postbag_port *port = h->ctx->port;
+    int64_t end_us = port->mono_us(port->ctx) + HAND_OVER_US;
+
+    for (int64_t now_us = 0; before != 0 && now_us < end_us;) {
+        uint64_t taken = 0;
+
+        if (postbag__transfer_is_pending(h->link, &taken) || taken != before)
+            return;
+        now_us = port->mono_us(port->ctx) + 1000;
+        (void)port->wait(port->ctx, h->ctx->shared->wake, now_us);
+    }
+}
+
+void postbag__health_sign_off(
+    struct health *h, int64_t now_us, const char *stalled)
+{
+    struct postbag_stats stats;
+    uint64_t taken = 0;
+
+    if (!is_on(h) || h->failures > 0 ||
+        !postbag__flow_has_room_aside(&h->sender->flow))
+        return;
+    take_findings(h, now_us, stalled, &stats);
+    size_t len = describe(h, now_us, &stats);
+    if (memcmp(&h->findings, &h->sent, sizeof(h->sent)) == 0)
+        return;
+    (void)postbag__transfer_is_pending(h->link, &taken);
+    publish(h, now_us, len);
+    h->answer_us = 0; /* the missing PUBACK is no failure */
+    await_socket(h, h->failures == 0 ? taken : 0);
 }
 
 /* Returns a reason to close the connection if the health message's PUBACK is

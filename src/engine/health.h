@@ -87,6 +87,11 @@ struct health {
  * with no transaction open. */
 void postbag__health_step(
     struct health *h, int64_t now_us, const char *stalled);
+/* Call right before a clean stop disconnects.  Sends a last health message if the
+ * problems differ from the previous one's, since the back end keeps showing those
+ * while the gateway is away. */
+void postbag__health_sign_off(
+    struct health *h, int64_t now_us, const char *stalled);
 /* Records the result of sending the health message.  Results of other messages are
  * ignored. */
 void postbag__health_settle(

@@ -132,6 +132,29 @@ class Short(Case):
         self.assertEqual(self.call("send", "b", "echo", "-mhi", "--wait"),
                          "hi")
 
+    def test_gateway_that_drains_an_old_backlog_and_stops_is_only_away(self):
+        """The broker refuses a message of gateway b, which must show."""
+        Path("acl").write_text("topic readwrite gw/#\n")
+        broker = self.broker(lines=("acl_file acl",))
+        self.start("run", broker.uri())
+        broker.wait_err("Sending SUBACK")
+        for name, topic in ("a", "gw/a/data"), ("b", "forbidden"):
+            Path(f"{name}.ini").write_text(GATEWAY.format(
+                name=name, uri=broker.uri(), options="max_attempts = 1",
+                mqtt=""))
+            self.call("init", f"{name}.db", program=[rig.COMMAND])
+            with contextlib.closing(sqlite3.connect(f"{name}.db")) as db, db:
+                db.execute("INSERT INTO outbox(topic, payload, created_ms)"
+                           " VALUES (?, '', (unixepoch() - 7200) * 1000)",
+                           (topic,))
+            subprocess.run(
+                [rig.COMMAND, "relay", "--once", f"--config={name}.ini"],
+                capture_output=True, check=False, timeout=rig.WAIT_S)
+        self.rows(2, "SELECT 1 FROM postbag_presence WHERE NOT online")
+        status = self.call("status")
+        self.assertRegex(status, r"\na +WARNING +no .* away +\d")
+        self.assertRegex(status, r"\nb +WARNING +no .*dead")
+
     def test_production_ini_works_with_an_acl_that_isolates_each_gateway(self):
         Path("acl").write_text("pattern readwrite gw/%u/#\n"
                                "user backend\ntopic readwrite gw/#\n")

@@ -219,6 +219,97 @@ CASE(test_one_more_health_message_follows_each_drain)
     }
 }
 
+/* Connects with a backlog of two hours, which the first health message reports. */
+static struct relay *up_after_an_outage(struct bench *b)
+{
+    put(&b->r, 5);
+    sim_pass_ms(&b->r.world->sim, 2 * 3600 * 1000);
+    struct relay *r = up(b);
+    assert_has(mock.health, "\"age\":\"CRITICAL\"");
+    return r;
+}
+
+/* Stops cleanly, and returns how long that took. */
+static int64_t stop_us(struct relay *r)
+{
+    r->e.is_draining = 1;
+    relay_run_ms(r, 1);
+    int64_t begun_us = r->world->sim.mono_us;
+    postbag__engine_shut(&r->e);
+    return r->world->sim.mono_us - begun_us;
+}
+
+CASE(test_stop_after_a_drain_reports_that_the_problem_is_gone)
+{
+    struct relay *r = up_after_an_outage(b);
+
+    r->out->auto_settle = 0;
+    (void)stop_us(r);
+    assert_int_equal(fake_count(r->out, "h"), 2);
+    assert_has(mock.health, "\"pending\":0,");
+    assert_null(strstr(mock.health, "problems"));
+    assert_null(strstr(r->log, "not accepted"));
+    assert_int_equal(r->out->aborts, 1);
+}
+
+CASE(test_stop_reports_nothing_if_the_problems_are_the_same)
+{
+    put(&b->r, 5);
+    struct relay *r = up(b);
+
+    (void)stop_us(r);
+    assert_int_equal(fake_count(r->out, "h"), 1);
+}
+
+CASE(test_stop_reports_a_message_that_died_in_the_drain)
+{
+    b->r.options.max_attempts = 1;
+    b->r.out->refuse_topic = "t";
+    b->r.out->refuse_reason = 0x99;
+    struct relay *r = up_after_an_outage(b);
+
+    (void)stop_us(r);
+    assert_has(mock.health, "\"problems\":{\"dead\":\"WARNING\"}");
+}
+
+CASE(test_stop_leaves_the_problem_of_a_backlog_that_is_still_there)
+{
+    b->r.options.bulk_rate = 1;
+    put(&b->r, 100);
+    struct relay *r = up_after_an_outage(b);
+
+    (void)stop_us(r);
+    assert_int_equal(fake_count(r->out, "h"), 1);
+}
+
+CASE(test_stop_sends_no_report_while_the_network_is_gone)
+{
+    struct relay *r = up_after_an_outage(b);
+
+    postbag__link_note_hint(&r->e.out.link, 0);
+    assert_int_equal(stop_us(r), 0);
+    assert_int_equal(fake_count(r->out, "h"), 1);
+}
+
+CASE(test_stop_does_not_wait_for_the_last_report_on_a_mute_link)
+{
+    struct relay *r = up_after_an_outage(b);
+
+    r->out->auto_settle = 0;
+    r->out->taken = 1000;
+    r->out->is_transferring = 1;
+    assert_int_equal(stop_us(r), 0);
+    assert_int_equal(fake_count(r->out, "h"), 2);
+}
+
+CASE(test_stop_waits_briefly_for_a_transport_that_holds_the_last_report)
+{
+    struct relay *r = up_after_an_outage(b);
+
+    r->out->taken = 1000;
+    assert_in_range(stop_us(r), 1, 500 * 1000);
+}
+
 CASE(test_health_message_follows_the_receipts_of_a_backlog)
 {
     b->r.options.receipt_topic = "r";
