@@ -275,7 +275,7 @@ class SmallDisk(Case):
         # At its start, the relay shrinks the spare file, and then grows the
         # database file into the freed space. Wait for the second step. If the
         # relay were killed before it, plain SQL could take that space and
-        # stall any relay, as docs/operations.md says.
+        # stall any relay, as docs/rare-cases.md says.
         rig.wait_for(lambda: os.path.getsize(self.db_path) > self.grown_bytes,
                      "the database file grows")
         return relay
