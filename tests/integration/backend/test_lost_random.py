@@ -50,16 +50,13 @@ class Run(stalls.Case):
     def start_worker(self):
         self.running = self.run_worker()
 
-    def start_again(self, board):
-        board.start()
-
     def kill(self, board):
         board.relay.kill()
-        self.start_again(board)
+        board.start()
 
     def restart(self, board):
         board.relay.end()
-        self.start_again(board)
+        board.start()
 
     def kill_worker(self):
         self.running.kill()
@@ -218,14 +215,6 @@ class Run(stalls.Case):
 class Outages(Run):
     def test_no_command_stays_unknown(self):
         self.play()
-
-    def start_again(self, board):
-        """A relay that ends between taking the lease and storing its run may
-        leave a command `unknown`, so the next fault waits for the run."""
-        epoch, = board.sql("SELECT epoch FROM outbox_dest")
-        board.start()
-        rig.wait_for(lambda: board.sql(
-            "SELECT 1 FROM inbox_run WHERE epoch > ?", epoch), "the run")
 
     def settle(self):
         super().settle()
