@@ -120,6 +120,17 @@ class Postgresql(test_page.OnPostgresql, Deadlines, Case):
         self.assert_listed({"one": NOT_KNOWN}, f"{self.place}&user=shop")
         self.assert_listed({"one": LATE})
 
+    def test_deadline_can_be_lowered_if_an_upgrade_used_another_schema(self):
+        """A schema with the role's name comes first in the search path."""
+        self.addCleanup(backend.postgresql().sql, "SET client_min_messages ="
+                        " warning; DROP SCHEMA app CASCADE")
+        backend.postgresql().sql(
+            f"DROP TRIGGER postbag_deadline_lowered {self.OF_TABLE};"
+            " DROP TABLE postbag_deadline; CREATE SCHEMA app")
+        schema.create(self.db)
+        self.add("one", LATE, EARLY)
+        self.assert_listed({"one": NOT_KNOWN})
+
 
 if __name__ == "__main__":
     rig.main()

@@ -31,6 +31,11 @@ POSTGRESQL = [
     END $$""",
     "REVOKE ALL ON FUNCTION postbag_deadline_note() FROM PUBLIC",
     f"{TRIGGER} EXECUTE FUNCTION postbag_deadline_note()"]
+# The function expects both tables in one schema. But an upgrade adds its
+# tables to the first schema of the search path, which may have changed.
+SHARE_SCHEMA = """SELECT 1 FROM pg_class AS c JOIN pg_class AS d
+USING (relnamespace) WHERE c.oid = to_regclass('postbag_command')
+AND d.oid = to_regclass('postbag_deadline')"""
 # No command is sent after its deadline. So if that seems to have happened, the
 # deadline was lowered before the trigger existed.
 LATEST = f"""
@@ -44,9 +49,10 @@ GROUP BY id HAVING max(ms) > coalesce(max(last_sent_ms), 0)"""
 def create_trigger(db: Database) -> None:
     """A restore of an older dump drops the trigger, but not the table. A role
     that may not create the trigger leaves it to the owner's `init`."""
-    if not _has_trigger(db):
+    is_sqlite = isinstance(db, Sqlite)
+    if not _has_trigger(db) and (is_sqlite or db.run(SHARE_SCHEMA)):
         with db.attempt():
-            for statement in SQLITE if isinstance(db, Sqlite) else POSTGRESQL:
+            for statement in SQLITE if is_sqlite else POSTGRESQL:
                 db.run(statement)
 
 
