@@ -8,7 +8,7 @@
 #include "base/config.h"
 #include "schema/on_demand_sql.h"
 
-enum { KEPT_RUNS = 256, CREATIONS = 8, RETRY_US = 1000 * 1000 };
+enum { KEPT_RUNS = 256, SPACING = 16, RETRY_US = 1000 * 1000 };
 
 static int answers_requests(const struct consumers *c)
 {
@@ -29,11 +29,12 @@ static int keeps_ids(const char *identity)
 
 /* Empties the table, unless it has runs that still count.
  *
- * A copy from before a schema change has a lower schema_version, and each restore
- * through SQLite raises that by one.  So that it cannot reach the new run's value, the
- * table is created several times. */
+ * A restore through SQLite adds one to its target's schema_version, and the sum must
+ * not be that of a run in the backup.  So the table is created anew until the version
+ * is a multiple of SPACING, and at least that much higher.  Each round adds three. */
 static int prepare_table(struct db *db)
 {
+    int64_t first = 0;
     /* The other tables would end the run if they appeared later. */
     int err = postbag__exec(db,
         CREATE_INBOX_RUN ";" CREATE_INBOX_REPLY ";" CREATE_INBOX_DEAD_REPLY
@@ -42,8 +43,13 @@ static int prepare_table(struct db *db)
     if (err == POSTBAG_OK)
         err = SQL_FIND(db,
             "SELECT 1 FROM main.inbox_run WHERE schema_version = " MARK_SCHEMA);
-    for (int i = 0; i < CREATIONS && err == 0; i++)
-        err = postbag__exec(db, "DROP TABLE main.inbox_run;" CREATE_INBOX_RUN);
+    if (err == 0)
+        err = SQL_GET(db, "SELECT " MARK_SCHEMA, SQL_TO(&first));
+    for (int64_t v = first; err == 0 && (v < first + SPACING || v % SPACING);
+         v += 3)
+        err = postbag__exec(db,
+            "CREATE INDEX main.inbox_run_step ON inbox_run(dest);"
+            "DROP TABLE main.inbox_run;" CREATE_INBOX_RUN);
     return err < 0 ? err : POSTBAG_OK;
 }
 

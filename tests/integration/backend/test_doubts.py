@@ -104,6 +104,14 @@ class Rules(Server):
         self.expire()
         self.assertEqual(self.marks(), [FIRST])
 
+    def test_mark_that_has_outlasted_a_restore_is_not_used(self):
+        """A dump of 0.10.0 does not replace the table of marks."""
+        self.restore_unsent()
+        self.sql("UPDATE postbag_inbox_mark SET mark = ?", LATER)
+        self.expire()
+        self.assert_state("unknown")
+        self.assertEqual(self.requests(), [])
+
     def test_break_that_an_earlier_release_recorded_gives_no_mark(self):
         self.insert("x")
         self.sql("INSERT INTO postbag_break VALUES (1, {now} + 1)")
@@ -242,7 +250,7 @@ class Rules(Server):
         self.report("aaaaaa")
         self.send("y")
         self.expire()
-        self.assertEqual(self.marks(), [FIRST, FIRST])
+        self.assertEqual(self.marks(), [FIRST])
 
 
 class Sqlite(OnSqlite, Rules, unittest.TestCase):

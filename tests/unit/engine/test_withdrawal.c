@@ -342,6 +342,23 @@ CASE(test_restore_over_an_older_copy_does_not_fit)
     }
 }
 
+CASE(test_restore_over_an_older_copy_that_has_had_a_run_does_not_fit)
+{
+    for (int changes = 1; changes <= 3; changes++) {
+        start(d);
+        shell(d, "rm -f copy newer; sqlite3 $db \"VACUUM INTO 'copy'\"");
+        for (int i = 0; i < changes; i++)
+            sql_run(d->t.app, "CREATE TABLE added_%d_%d(x)", changes, i);
+        start_and_mark(d);
+        shell(d, "sqlite3 $db \"VACUUM INTO 'newer'\"");
+        arrive(d, "x");
+        offline(d, PUT_BACK);
+        start(d);
+        shell(d, "sqlite3 $db '.restore newer'");
+        assert_refused(d, UNKNOWN("changed"));
+    }
+}
+
 CASE(test_migration_begins_a_new_run_with_the_next_report)
 {
     start_and_mark(d);

@@ -172,8 +172,8 @@ def _cancel(db: Database, rows: Selection) -> list[str]:
         log.warning("cannot check for a restore, before which a command may"
                     " have been sent; that needs `init`, and this role's"
                     " rights on postbag_seal, postbag_break,"
-                    " postbag_answering, postbag_inbox_mark and"
-                    " postbag_withdrawal")
+                    " postbag_answering, postbag_gateway, postbag_inbox_mark"
+                    " and postbag_withdrawal")
     if unsent := len(ended) - len(sent):
         lines.append(f"Cancelled {plural(unsent, 'unsent ' + noun)}.")
     if sent:

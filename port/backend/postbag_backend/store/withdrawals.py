@@ -26,10 +26,14 @@ IS_RECORDED = ("EXISTS (SELECT 1 FROM postbag_withdrawal AS w WHERE"
                " w.gateway = postbag_command.gateway"
                " AND w.id = postbag_command.id)")
 IS_IN_DOUBT = f"({IS_OWN} AND ({IS_RECORDED} OR {PRECEDES_BREAK}))"
+# The mark must be in the stored report too, because restoring an earlier
+# release's dump can leave the table of marks as it was.
 RECORD = f"""
 INSERT INTO postbag_withdrawal
 SELECT gateway, id, name, (SELECT nullif(mark, '') FROM postbag_inbox_mark AS m
-  WHERE m.gateway = postbag_command.gateway AND NOT {PRECEDES_BREAK}), ?
+  JOIN postbag_gateway AS g ON g.name = m.gateway
+  WHERE m.gateway = postbag_command.gateway AND NOT {PRECEDES_BREAK}
+  AND health <> replace(health, '"' || mark || '"', '')), ?
 FROM postbag_command WHERE {IS_OWN}"""
 ENDED = f"""
 DELETE FROM postbag_withdrawal WHERE (gateway, id) IN (
