@@ -399,14 +399,21 @@ static int begin_puts(struct postbag_admin *a)
 static int put_more(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out, int is_first)
 {
+    enum { OVERHEAD = 32 * 1024 }; /* bytes for other columns and indexes */
     int err = is_first ? begin_puts(a) : POSTBAG_OK;
 
     if (err != POSTBAG_OK)
         return err;
+    if (is_first)
+        a->begun_bytes = a->writer->total_bytes;
     err = put_once(a->writer, m, id_out);
-    /* A put's check of the free space does not see the uncommitted messages. */
+    /* A put's check of the free space does not see the uncommitted messages.  So on a
+     * short disk, they may take only an eighth of the room. */
+    const struct room *r = &a->writer->gauge.room;
+    int64_t room = lesser(r->disk_free_bytes, r->bytes - r->bulk_floor);
     if (err == POSTBAG_OK)
-        return postbag__room_is_short(&a->writer->gauge.room);
+        return postbag__room_is_short(r) &&
+               a->writer->total_bytes - a->begun_bytes + OVERHEAD > room / 8;
     (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
     return is_first ? postbag__db_end(&a->db, err) : err;
 }

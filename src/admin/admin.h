@@ -24,6 +24,7 @@ struct postbag_admin {
      * bound_wal_for_write repeats that check only after the WAL has grown by some
      * more frames. */
     int64_t checked_frames;
+    int64_t begun_bytes; /* the writer's total_bytes at the last begin */
     /* With these two functions, `put --lines` queues several messages in one
      * transaction.  It calls them through the handle, because the shared library
      * exports only public functions.

@@ -37,7 +37,8 @@ struct postbag_writer {
     /* Set while the writer moves replies from the inbox to the outbox.  These puts
      * may use all free disk space, because their data is already stored. */
     int is_draining;
-    int64_t newest; /* seq of the last put of this transaction */
+    int64_t newest;      /* seq of the last put of this transaction */
+    int64_t total_bytes; /* the size of all puts, also of refused ones */
     /* The messages that the current command causes have this seq or a higher one.
      * The field may stay 0 until the first of them is put.  It is used to detect
      * feedback loops, in which a handler's messages come back as commands

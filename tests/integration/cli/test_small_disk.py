@@ -6,11 +6,12 @@ import json
 import os
 import pathlib
 import sqlite3
+import subprocess
 import sys
 import unittest
 
 from forwarding import LONG, TwoWayCase
-from harness import OK, RelayCase, need
+from harness import OK, POSTBAG, RelayCase, need
 import rig
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
@@ -136,6 +137,30 @@ class Restart(Unconfirmed):
                              unconfirmed=self.COUNT)
 
 
+class Lines(OnSmallDisk, RelayCase):
+    def test_lines_that_arrive_together_share_a_commit(self):
+        reader = sqlite3.connect(self.db)
+        self.addCleanup(reader.close)
+        reader.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        self.ok("put", self.db, "gw/event", "--lines", "-f",
+                self.write("lines", "x\n" * 10))
+        wal = pathlib.Path(f"{self.db}-wal").read_bytes()
+        # In the WAL, only a commit's frame header has the database's size.
+        self.assertEqual(sum(any(wal[at + 4:at + 8])
+                             for at in range(32, len(wal), 24 + 4096)), 1)
+
+    def test_lines_that_fill_the_disk_are_all_delivered(self):
+        # Without a bound, 100 messages with these headers would not fit.
+        headers = json.dumps({"note": "x" * 50000})
+        done = self.run_cli("put", self.db, "gw/event", "--lines", "--headers",
+                            headers, stdin=b"x\n" * 200)
+        self.assertIn("outbox is full", done.err)
+        count = len(done.out.split())
+        self.assertGreater(count, 20)
+        self.relay(self.broker().port)
+        self.wait_for_status(delivered=count, pending=0)
+
+
 class SpareFile(OnSmallDisk, RelayCase):
     def fill_with_wal(self):
         db = sqlite3.connect(self.db, isolation_level=None)
@@ -161,9 +186,12 @@ class SpareFile(OnSmallDisk, RelayCase):
         # Each commit adds a page to the WAL. So `count` commits would fill the
         # disk if the WAL were not reused.
         count = DISK_BYTES // 4096
-        ids = self.ok("put", self.db, "gw/event", "--lines",
-                      stdin=b"x\n" * count)
-        self.assertEqual(len(ids.split()), count)
+        with subprocess.Popen([POSTBAG, "put", self.db, "gw/event", "--lines"],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              bufsize=0) as process:
+            for _ in range(count):
+                process.stdin.write(b"x\n")
+                self.assertEqual(len(process.stdout.readline()), 37)
 
     def test_init_never_writes_through_a_linked_reserved_space_file(self):
         self.write("disk/other", "data")
