@@ -154,18 +154,23 @@ static int write_state(
     struct disk_space *space, enum guard_state state, int64_t allowed_bytes)
 {
     struct db *db = space->db;
-    int err = POSTBAG_OK;
 
     /* allowed_bytes is exact only if no other writer has used space since the
      * measurement.  So the caller must have held the write lock since then. */
     assert(postbag__in_transaction(db));
     assert(state != GUARD_UNKNOWN);
-    if (state != space->guard)
+    /* A needless change of the schema would end the inbox's run (inbox/mark.h). */
+    int found = state == space->guard
+                    ? 1
+                    : SQL_FIND(db, "SELECT 1 FROM sqlite_schema WHERE sql = ?1",
+                          SQL_TEXT(triggers[state]));
+    int err = found < 0 ? found : POSTBAG_OK;
+    if (found == 0)
         err = postbag__exec(db,
             "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD ";"
             "DELETE FROM outbox_meta"
             " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "')");
-    if (err == POSTBAG_OK && state != space->guard)
+    if (err == POSTBAG_OK && found == 0)
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;

@@ -227,6 +227,19 @@ class FullDisk(Case):
     def test_starts_and_delivers_after_a_kill(self):
         self.check_starts(rig.Process.kill)
 
+    def test_withdraws_after_a_kill_on_a_small_disk(self):
+        self.run_worker()
+        board = self.small_board("a")
+        self.change_build(board, rig.COMMAND)
+        self.wait_mark(board)
+        self.probe(board)
+        self.send_into(Mode.STALLED, board, "lost")
+        self.verb("cancel", board.name, "lost")
+        board.relay.kill()
+        board.come_back()
+        board.start()
+        self.wait_state("lost", "expired", stalls.WITHDRAWN)
+
 
 class Random(Case, test_lost_random.Forgetful):
     """Each side also changes between the two releases."""
