@@ -345,7 +345,7 @@ class SmallDisk020(SmallDisk030):
 
 
 class FullOutbox(Case):
-    """Each version's relay rewrites the trigger for max_bytes when it starts.
+    """A relay rewrites another version's trigger for max_bytes when it starts.
     Here both the outbox and the disk are full at that moment."""
     overflow = "reject"
 
@@ -401,6 +401,11 @@ class FullOutbox(Case):
             self.run_with_room(build)
         self.assertEqual(set(self.received()), self.expected)
 
+
+class FullOutbox091(FullOutbox):
+    """This release has another text for the trigger."""
+    version = "0.9.1"
+
     def test_newer_backup_is_restored_although_old_verify_objects(self):
         self.start_consumer(self.mosquitto)
         self.run_with_room(rig.COMMAND)
@@ -424,6 +429,10 @@ class FullOutbox(Case):
 
 
 class FullOutboxThatDrops(FullOutbox):
+    overflow = "drop_oldest"
+
+
+class FullOutboxThatDrops091(FullOutbox091):
     overflow = "drop_oldest"
 
 
@@ -502,6 +511,35 @@ class KeptReplies(Case):
 class KeptReplies020(KeptReplies):
     version = "0.2.0"
     sent = (["res/2"], ["res/2", "res/1"])
+
+
+class LargeReply(Case):
+    options = {"reply_topics": "res/#",
+               "sections": "[consumer a]\nfilter = cmd/a\n"
+               "exec = head -c 70000 /dev/zero\nexec_max_output = 80000"}
+
+    def test_command_whose_reply_was_not_stored_stays_done(self):
+        self.begin()
+        self.ok("init", "--max-payload", "100000")
+        for repeats, build in enumerate((rig.COMMAND, self.old, rig.COMMAND)):
+            relay = self.start(build)
+            relay.wait_err("subscribed")
+            # The second command shows that the first has been taken.
+            for command in '"large"', repeats:
+                subprocess.run(
+                    ["mosquitto_pub", "-V", "5", "-h", "127.0.0.1", "-q", "1",
+                     "-p", str(self.mosquitto.port), "-t", "cmd/a", "-m",
+                     f'{{"id":{command}}}', "-D", "publish", "response-topic",
+                     "res/1"], check=True, timeout=rig.WAIT_S)
+            rig.wait_for(lambda n=repeats + 2: n == len(self.db.rows(
+                "SELECT 1 FROM inbox WHERE state = 'done'")), "done")
+            self.db.wait_drained()
+            self.assertEqual(relay.end(), 0, relay.err())
+            self.assertEqual(self.status()["delivered"], repeats + 2)
+            self.assertEqual(
+                self.db.value("SELECT error FROM inbox WHERE arrival = 1"),
+                "reply too large to store")
+            self.verify_with_both()
 
 
 class Forwarding(Case):
