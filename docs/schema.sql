@@ -595,6 +595,10 @@ CREATE TABLE inbox_run(dest TEXT NOT NULL,
    filter TEXT NOT NULL,
    keeps_ids INTEGER NOT NULL) STRICT;
 
+-- Only within the transaction that creates inbox_run anew
+
+CREATE INDEX inbox_run_step ON inbox_run(dest);
+
 -- Only after a long search for a retained command
 
 CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4));

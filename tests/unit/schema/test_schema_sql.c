@@ -50,6 +50,8 @@ static const struct {
         "after a reply to a dead command"},
     {"inbox_run", CREATE_INBOX_RUN,
         "once a relay answers the requests of a server"},
+    {"inbox_run_step", "CREATE INDEX inbox_run_step ON inbox_run(dest)",
+        "within the transaction that creates inbox_run anew"},
     {"inbox_content", CREATE_INBOX_CONTENT,
         "after a long search for a retained command"},
 };
