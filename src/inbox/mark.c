@@ -53,11 +53,37 @@ static int prepare_table(struct db *db)
     return err < 0 ? err : POSTBAG_OK;
 }
 
+static int read_size(struct db *db, int64_t *bytes_out)
+{
+    return SQL_GET(db,
+        "SELECT page_count * page_size FROM pragma_page_count, "
+        "pragma_page_size",
+        SQL_TO(bytes_out));
+}
+
+/* New pages could fit into the WAL and then block its checkpoint.  The free space does
+ * not show a quota, so the file is grown for them now. */
+static int check_growth(const struct lease *l, int64_t before_bytes)
+{
+    int64_t bytes = 0;
+    int err = postbag__db_check_room(l->db, l->shared->port, 0);
+
+    if (err == POSTBAG_OK)
+        err = read_size(l->db, &bytes);
+    if (err != POSTBAG_OK || bytes == before_bytes)
+        return err;
+    postbag__db_grow_to(l->db, bytes);
+    return postbag__db_file_bytes(l->db) < bytes ? POSTBAG_ENOSPC : POSTBAG_OK;
+}
+
 static int add_rows(struct inbox_run *r, int64_t epoch)
 {
     const struct lease *l = r->lease;
-    int err = prepare_table(l->db);
+    int64_t bytes = 0;
+    int err = read_size(l->db, &bytes);
 
+    if (err == POSTBAG_OK)
+        err = prepare_table(l->db);
     if (err == POSTBAG_OK)
         err = SQL_RUN(l->db,
             "DELETE FROM main.inbox_run"
@@ -76,9 +102,8 @@ static int add_rows(struct inbox_run *r, int64_t epoch)
             SQL_TEXT(who->filter),
             SQL_INT(keeps_ids(who->identity ? who->identity : r->identity)));
     }
-    /* On a full disk, the rows could fit into the WAL and then block its checkpoint. */
     if (err == POSTBAG_OK)
-        err = postbag__db_check_room(l->db, l->shared->port, 0);
+        err = check_growth(l, bytes);
     r->number = err == POSTBAG_OK ? postbag__last_rowid(l->db) : 0;
     return err;
 }

@@ -3,6 +3,10 @@
  * mocks.  No handler replies, so the witness file notices none of the restores. */
 #include "command_fixture.h"
 
+#include <signal.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include "engine/postbag.h"
 #include "postbag/admin.h"
 
@@ -505,6 +509,29 @@ CASE(test_relay_that_cannot_store_its_run_reports_only_the_stream)
     assert_int_equal(d->handled, 1);
     note_mark();
     assert_string_equal(withdraw(d, "y"), UNKNOWN("changed"));
+}
+
+/* The free space does not show a quota.  The run's pages would fit into the WAL. */
+CASE(test_relay_stores_no_run_for_which_the_file_cannot_grow)
+{
+    struct rlimit usual;
+
+    start_as(d, "a", "cmd/#", 0);
+    sql_run(d->t.app, "CREATE TABLE large AS SELECT zeroblob(500000)");
+    offline(d, "sqlite3 $db VACUUM");
+    int64_t bytes = sql_get(d->t.app, "PRAGMA page_count") *
+                    sql_get(d->t.app, "PRAGMA page_size");
+    assert_ok(truncate(d->t.path, (off_t)bytes));
+    assert_ok(getrlimit(RLIMIT_FSIZE, &usual));
+    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
+    assert_ok(setrlimit(
+        RLIMIT_FSIZE, &(struct rlimit){(rlim_t)bytes, usual.rlim_max}));
+    start(d);
+    stop_relay(d);
+    int checkpointed = sqlite3_wal_checkpoint(d->t.app, "main");
+    assert_ok(setrlimit(RLIMIT_FSIZE, &usual));
+    assert_int_equal(checkpointed, SQLITE_OK);
+    assert_int_equal(strlen(reported), 6);
 }
 
 CASE(test_bad_arguments_are_refused)
