@@ -14,8 +14,8 @@
  *    - The mark's run is in inbox_run.  A copy from before that run lacks it.  An SQL
  *      dump loses it too, because the run's number is a rowid.
  *    - PRAGMA schema_version is as the run has stored it.  A copy by VACUUM INTO,
- *      a restore through SQLite and a rebuilt table all change that value.  mark.c
- *      keeps it away from the values that older copies can reach.
+ *      a restore through SQLite and a rebuilt table all change that value.  The
+ *      spacing in mark.c makes a match with an older copy unlikely, not impossible.
  * 2. The inbox has every row since the mark.  Arrival numbers are consecutive, and
  *    the newest row is never deleted, so a deleted row leaves a gap.  No later run
  *    began below the mark's arrival, as it could after a lost, unsynced commit.
