@@ -23,7 +23,9 @@ from large_fleet import PACKAGE, crowd
 import mqttwire
 from mqttwire import packet, text
 
-GATEWAYS, ROUND, TARGET = backend.SOURCES, 10_000, 0.8
+# A paused worker's timers run on, so each round begins with periodic work. A
+# round must therefore outlast the worker's longest rest, which is 5 s.
+GATEWAYS, ROUND, TARGET = backend.SOURCES, 100_000, 0.8
 MARK = "aaaaaa-1000000000-0"
 FLEET = (f"{crowd.COUNT} INSERT INTO postbag_gateway(name, mqtt5, health,"
          f" offline_ms) SELECT {crowd.NAME}, true, '{{{{}}}}', 1 FROM each")
@@ -134,7 +136,7 @@ def measure(stack, database, rounds):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=backend.DATABASES)
-    parser.add_argument("--rounds", type=int, default=10)
+    parser.add_argument("--rounds", type=int, default=2)
     args = parser.parse_args()
     for database in [args.only] if args.only else backend.DATABASES:
         with contextlib.ExitStack() as stack:
