@@ -49,7 +49,7 @@ struct inbound {
     const struct engine_context *ctx;
     struct connection *connection;
     const struct consumers *consumers;
-    struct values *values; /* is told the topic of each command */
+    struct values *values; /* checks each command for an echo */
     struct session session;
     struct inbox_run run;
     struct polling polling;

@@ -53,7 +53,8 @@ def send(db: Database, args: Namespace) -> int:
     with queueing.logging_interrupts(rows.queue, command_id):
         if not new:
             log.warning("the id %s is already used, so nothing new is sent;"
-                        " with a new --id, it would run again", safe(command_id))
+                        " with a new --id, it would run again",
+                        safe(command_id))
         _warn_of_obstacles(db, args, rows, new)
         if args.wait or args.timeout:
             return _wait(db, args, rows, command_id)
