@@ -61,6 +61,7 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
 
 static int put_more(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out, int is_first);
+static enum put_space space_for_puts(struct postbag_admin *a);
 static int commit_puts(struct postbag_admin *a);
 
 static int open_db(
@@ -97,6 +98,7 @@ int postbag_admin_open(struct postbag_admin **out,
     a->port = c.port;
     a->is_writable = c.writable != 0;
     a->put_more = put_more;
+    a->space_for_puts = space_for_puts;
     a->commit_puts = commit_puts;
     err = open_db(a, &c);
     if (err != POSTBAG_OK) {
@@ -399,7 +401,6 @@ static int begin_puts(struct postbag_admin *a)
 static int put_more(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out, int is_first)
 {
-    enum { OVERHEAD = 32 * 1024 }; /* bytes for other columns and indexes */
     int err = is_first ? begin_puts(a) : POSTBAG_OK;
 
     if (err != POSTBAG_OK)
@@ -407,15 +408,26 @@ static int put_more(struct postbag_admin *a, const struct postbag_message *m,
     if (is_first)
         a->begun_bytes = a->writer->total_bytes;
     err = put_once(a->writer, m, id_out);
-    /* A put's check of the free space does not see the uncommitted messages.  So on a
-     * short disk, they may take only an eighth of the room. */
-    const struct room *r = &a->writer->gauge.room;
-    int64_t room = lesser(r->disk_free_bytes, r->bytes - r->bulk_floor);
     if (err == POSTBAG_OK)
-        return postbag__room_is_short(r) &&
-               a->writer->total_bytes - a->begun_bytes + OVERHEAD > room / 8;
+        return err;
     (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
     return is_first ? postbag__db_end(&a->db, err) : err;
+}
+
+static enum put_space space_for_puts(struct postbag_admin *a)
+{
+    enum { OVERHEAD = 32 * 1024 }; /* bytes for other columns and indexes */
+    enum { QUARTER_PER_MILLE = 250 };
+    struct room *r = &a->writer->gauge.room;
+    int64_t room = lesser(r->disk_free_bytes, r->bytes - r->bulk_floor);
+
+    /* A put's check of the free space does not see the uncommitted messages.  So on a
+     * short disk, they may take only an eighth of the room. */
+    if (postbag__room_is_short(r) &&
+        a->writer->total_bytes - a->begun_bytes + OVERHEAD > room / 8)
+        return PUTS_MUST_COMMIT;
+    return postbag__is_filling_up(r, QUARTER_PER_MILLE) ? PUTS_FILLING
+                                                        : PUTS_AMPLE;
 }
 
 static int commit_puts(struct postbag_admin *a)
@@ -427,9 +439,9 @@ static int commit_puts(struct postbag_admin *a)
 int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
-    int result = put_more(a, m, id_out, 1);
+    int err = put_more(a, m, id_out, 1);
 
-    return result < 0 ? result : postbag__commit(&a->db);
+    return err == POSTBAG_OK ? postbag__commit(&a->db) : err;
 }
 
 int postbag__admin_end_batch(struct postbag_admin *a)

@@ -12,6 +12,12 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
+enum put_space {
+    PUTS_AMPLE,
+    PUTS_FILLING, /* A size limit is a quarter used, or the disk is nearly full. */
+    PUTS_MUST_COMMIT /* The uncommitted puts have used their share of the disk. */
+};
+
 struct postbag_admin {
     struct db db;
     const struct postbag_port *port;
@@ -25,18 +31,20 @@ struct postbag_admin {
      * more frames. */
     int64_t checked_frames;
     int64_t begun_bytes; /* the writer's total_bytes at the last begin */
-    /* With these two functions, `put --lines` queues several messages in one
+    /* With these functions, `put --lines` queues several messages in one
      * transaction.  It calls them through the handle, because the shared library
      * exports only public functions.
      *
      * put_more is like postbag_admin_put, but does not commit.  With is_first, it
-     * begins the transaction, and leaves none open after an error.  It returns 1
-     * instead of OK if the caller must commit now, because the disk is nearly full.
+     * begins the transaction, and leaves none open after an error.
+     *
+     * space_for_puts says whether the open transaction has space for further puts.
      *
      * commit_puts commits the puts that have succeeded.  If a failed put has ended the
      * transaction, it returns that put's error. */
     int (*put_more)(struct postbag_admin *a, const struct postbag_message *m,
         struct postbag_id *id_out, int is_first);
+    enum put_space (*space_for_puts)(struct postbag_admin *a);
     int (*commit_puts)(struct postbag_admin *a);
 };
 

@@ -200,6 +200,7 @@ struct import {
     /* The ids of the lines in the open transaction. */
     struct postbag_id ids[MOST_LINES];
     int count;
+    int is_slow;          /* whether the last commit was slow */
     long long first_open; /* the first uncommitted line's number, or 0 */
     int64_t queued, begun_us, resume_ms;
 };
@@ -226,7 +227,8 @@ static void commit_lines(struct import *i)
     int64_t now_us = when_boot_us();
     int64_t pause_ms = PAUSE_FACTOR * (now_us - i->begun_us) / 1000;
 
-    if (now_us - asked_us > SLOW_COMMIT_US)
+    i->is_slow = now_us - asked_us > SLOW_COMMIT_US;
+    if (i->is_slow)
         i->resume_ms = now_us / 1000 + lesser(pause_ms, LONGEST_PAUSE_MS);
     for (int n = 0; n < count; n++)
         (void)puts(AS_ID(&i->ids[n]));
@@ -253,6 +255,18 @@ static int next_byte(void *ctx)
     return i->at < i->len ? i->input[i->at++] : EOF;
 }
 
+/* Return how many lines the open transaction may take.  While the outbox fills up, an
+ * import is only as fast as one commit for each line, so that the relay can keep up.
+ * After a slow commit, further lines make up for the pause. */
+static int most_lines(const struct import *i)
+{
+    enum put_space space = i->admin->space_for_puts(i->admin);
+
+    if (space == PUTS_AMPLE)
+        return MOST_LINES;
+    return space == PUTS_FILLING && i->is_slow ? 1 + PAUSE_FACTOR : 1;
+}
+
 /* Add line `number` to the open transaction, or begin one with it. */
 static int put_line(
     struct import *i, const struct postbag_message *m, long long number)
@@ -262,12 +276,11 @@ static int put_line(
         i->begun_us = when_boot_us();
         i->first_open = number;
     }
-    int result =
-        i->admin->put_more(i->admin, m, &i->ids[i->count], i->count == 0);
+    int err = i->admin->put_more(i->admin, m, &i->ids[i->count], i->count == 0);
 
-    if (result >= 0 && (++i->count == MOST_LINES || result == 1))
+    if (err == POSTBAG_OK && ++i->count >= most_lines(i))
         commit_lines(i);
-    return result;
+    return err;
 }
 
 /* Queue each input line as a message.  Lines that have arrived together are committed
@@ -295,7 +308,7 @@ static int put_lines(
         m->payload = f.line;
         m->payload_len = f.len;
         m->is_text = postbag_is_mqtt_text(f.line, f.len) != 0;
-        if (i.code == CLI_OK && put_line(&i, m, f.number) < 0)
+        if (i.code == CLI_OK && put_line(&i, m, f.number) != POSTBAG_OK)
             break;
     }
     if (i.code == CLI_OK) /* the lines before a refused one stay queued */
