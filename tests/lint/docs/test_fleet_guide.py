@@ -39,8 +39,8 @@ def steps(heading):
 ISSUE, SIGN, PROVISION, ASK = steps("## Add a gateway")
 BACK_UP, _, REHEARSE, RESTORE, NEW_SERVER, RECOVER = pages.blocks(
     RESTORES, "sh")
-RESEND = pages.only_block("docs/rare-cases.md", "### A clone of the server",
-                          "sh")
+RESEND = pages.only_block("docs/backend/rare-cases.md",
+                          "### A clone of the server", "sh")
 RETIRE, REPLACE = steps("## Replace or retire a gateway")
 INSTALL = steps("## The server")[0].splitlines()[0]
 INSTALL_STARTER, ENABLE_STARTER = pages.only_block(
