@@ -426,8 +426,13 @@ static enum put_space space_for_puts(struct postbag_admin *a)
     if (postbag__room_is_short(r) &&
         a->writer->total_bytes - a->begun_bytes + OVERHEAD > room / 8)
         return PUTS_MUST_COMMIT;
-    return postbag__is_filling_up(r, QUARTER_PER_MILLE) ? PUTS_FILLING
-                                                        : PUTS_AMPLE;
+    if (!postbag__is_filling_up(r, QUARTER_PER_MILLE))
+        return PUTS_AMPLE;
+    if (postbag__in_transaction(&a->db))
+        return PUTS_FILLING;
+    /* The measurement has failed and ended the transaction, which commit_puts reports. */
+    (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
+    return PUTS_MUST_COMMIT;
 }
 
 static int commit_puts(struct postbag_admin *a)

@@ -15,7 +15,7 @@
 enum put_space {
     PUTS_AMPLE,
     PUTS_FILLING, /* A size limit is a quarter used, or the disk is nearly full. */
-    PUTS_MUST_COMMIT /* The uncommitted puts have used their share of the disk. */
+    PUTS_MUST_COMMIT /* The puts have used their share of the disk, or are undone. */
 };
 
 struct postbag_admin {

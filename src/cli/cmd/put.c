@@ -256,8 +256,8 @@ static int next_byte(void *ctx)
 }
 
 /* Return how many lines the open transaction may take.  While the outbox fills up, an
- * import is only as fast as one commit for each line, so that the relay can keep up.
- * After a slow commit, further lines make up for the pause. */
+ * import gets one line in the time of one commit, so that the relay can keep up.  A
+ * slow commit and its pause take as long as 1 + PAUSE_FACTOR commits. */
 static int most_lines(const struct import *i)
 {
     enum put_space space = i->admin->space_for_puts(i->admin);

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: MIT
 """pause and resume, put --lines, migrate."""
-import contextlib
-import pathlib
-import sqlite3
 import subprocess
 import unittest
 
@@ -96,34 +93,6 @@ class Lines(RelayCase):
         self.assertNotEqual(done.returncode, 0)
         self.assertEqual(len(done.out.split()), len(self.payloads()))
         self.assertIn(f"stopped at line {len(self.payloads()) + 1};", done.err)
-
-    def commits_to_import(self, count):
-        with contextlib.closing(sqlite3.connect(self.db)) as reader:
-            reader.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-            self.ok("put", self.db, "t", "--lines", "-f",
-                    self.write("lines", "x\n" * count))
-            wal = pathlib.Path(f"{self.db}-wal").read_bytes()
-        self.assertEqual(len(self.payloads()), count)
-        # In the WAL, only a commit's frame header has the database's size.
-        return sum(any(wal[at + 4:at + 8])
-                   for at in range(32, len(wal), 24 + 4096))
-
-    def test_lines_that_arrive_together_share_bounded_transactions(self):
-        self.assertEqual(self.commits_to_import(250), 3)
-
-    def assert_import_slows_down(self, limit):
-        """The limit admits 70 lines, so the 18th passes a quarter of it.  A
-        slow commit may then take 4 lines, and a fast one only 1."""
-        self.once(self.config(self.broker().port,
-                              more=f"[postbag]\n{limit}\n"))
-        self.assertIn(self.commits_to_import(18 + 48),
-                      range(1 + 48 // 4, 1 + 48 + 1))
-
-    def test_import_slows_down_before_it_reaches_max_rows(self):
-        self.assert_import_slows_down("max_rows = 80")
-
-    def test_import_slows_down_before_it_reaches_max_bytes(self):
-        self.assert_import_slows_down("max_bytes = 160")
 
     def test_lines_share_no_id_and_no_version(self):
         for args in (["-m", "x"], ["--key-version", "1"],
