@@ -173,6 +173,23 @@ class Sqlite(Case):
         self.recover("--wait", 0)
         self.wait_rows("postbag_request WHERE name = 'resend'", 6)
 
+    def test_question_of_doctor_does_not_look_like_an_earlier_board(self):
+        board = Board(self, "a")
+        board.relay.end()
+        worker = self.run_worker()
+        self.assertIn(b"the back end answers", subprocess.run(
+            [rig.COMMAND, "doctor", "--end-to-end", "--config=ini"],
+            cwd=board.folder, stdout=subprocess.PIPE, timeout=rig.WAIT_S,
+            check=False).stdout)
+        self.back_up()
+        board.start()
+        self.send(2, board)
+        worker.end()
+        self.restore()
+        self.run_worker()
+        self.recover("--wait", 0)
+        self.assert_stored()
+
     def test_command_of_a_handler_runs_once_across_recover(self):
         Path("app.py").write_text(HANDLER)
         worker = self.run_worker("--handler=app:pump")
