@@ -269,7 +269,8 @@ void postbag__db_grow_to(struct db *db, int64_t bytes)
 {
     sqlite3_file *file = postbag__db_file(db);
 
-    if (checkpoint_lock(db, SQLITE_SHM_LOCK) != SQLITE_OK)
+    if (sqlite3_db_cacheflush(db->handle) != SQLITE_OK ||
+        checkpoint_lock(db, SQLITE_SHM_LOCK) != SQLITE_OK)
         return;
     allocate_file(file, 1, 0, bytes);
     set_chunk(file, 0);

@@ -90,7 +90,10 @@ int postbag__db_is_too_large(
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
 /* Grows the database file to at least `bytes`, as far as the disk allows.  Does
- * nothing while a checkpoint is running. */
+ * nothing while a checkpoint is running.
+ *
+ * A rollback does not shrink the file again.  So the open transaction's pages are
+ * first written to the WAL, and the file grows only if they fit there. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
 /*
  * A checkpoint normally truncates the database file, and so removes its

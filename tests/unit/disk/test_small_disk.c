@@ -207,6 +207,20 @@ CASE(test_relay_reports_a_full_disk_when_writes_of_another_writer_fail)
     assert_string_equal(stall(b), "");
 }
 
+/* Under a quota, the grown file would keep the space that the WAL needs to drain. */
+CASE(test_file_does_not_grow_for_a_transaction_that_the_wal_cannot_take)
+{
+    struct db *db = &start_on_disk(b, 1024 * MIB)->e.db;
+    int64_t bytes = postbag__db_file_bytes(db);
+
+    assert_ok(postbag__begin(db, DB_NORMAL));
+    assert_ok(postbag__exec(db, "CREATE TABLE new(a)"));
+    is_over_quota = 1;
+    postbag__db_grow_to(db, bytes + 8192);
+    assert_int_equal(postbag__db_file_bytes(db), bytes);
+    assert_int_equal(postbag__db_end(db, POSTBAG_OK), POSTBAG_ENOSPC);
+}
+
 CASE(test_large_rolled_back_transaction_is_not_mistaken_for_a_full_disk)
 {
     int64_t commits;
