@@ -228,7 +228,8 @@ static void commit_lines(struct import *i)
     int64_t pause_ms = PAUSE_FACTOR * (now_us - i->begun_us) / 1000;
 
     i->is_slow = now_us - asked_us > SLOW_COMMIT_US;
-    if (i->is_slow)
+    /* A line that has arrived alone is no bulk import, and its sender may wait for it. */
+    if (i->is_slow && (count > 1 || i->len == READ_BYTES))
         i->resume_ms = now_us / 1000 + lesser(pause_ms, LONGEST_PAUSE_MS);
     for (int n = 0; n < count; n++)
         (void)puts(AS_ID(&i->ids[n]));

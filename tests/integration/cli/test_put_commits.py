@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import sqlite3
 import subprocess
 import sys
@@ -25,6 +26,19 @@ class Commits(RelayCase):
         return sum(any(wal[at + 4:at + 8])
                    for at in range(32, len(wal), 24 + 4096))
 
+    def slow_disk(self):
+        """Returns a wrapper that delays each sync by 0.1 s."""
+        # LeakSanitizer does not work under strace.
+        return ["strace", "-E", "ASAN_OPTIONS=detect_leaks=0",
+                "-o", self.path("trace"),
+                "-e", "inject=fsync,fdatasync:delay_enter=100000"]
+
+    def pauses(self):
+        """Counts the traced calls of poll that only sleep."""
+        return len(re.findall(
+            r"poll\(NULL, 0, (?!0\)|\{tv_sec=0, tv_nsec=0\})",
+            pathlib.Path(self.path("trace")).read_text("utf-8")))
+
     def test_lines_that_arrive_together_share_bounded_transactions(self):
         self.assertEqual(self.commits_to_import(250), 3)
 
@@ -45,11 +59,19 @@ class Commits(RelayCase):
     def test_filling_import_on_a_slow_disk_commits_four_lines_at_a_time(self):
         self.once(self.config(self.broker().port,
                               more="[postbag]\nmax_rows = 80\n"))
-        # LeakSanitizer does not work under strace.
-        slow = ["strace", "-E", "ASAN_OPTIONS=detect_leaks=0",
-                "-o", self.path("trace"),
-                "-e", "inject=fsync,fdatasync:delay_enter=10000"]
-        self.assertEqual(self.commits_to_import(18 + 12, slow), 1 + 12 // 4)
+        self.assertEqual(self.commits_to_import(18 + 12, self.slow_disk()),
+                         1 + 12 // 4)
+        self.assertEqual(self.pauses(), 12 // 4)
+
+    def test_line_that_arrives_alone_causes_no_pause(self):
+        with subprocess.Popen(
+                [*self.slow_disk(), POSTBAG, "put", self.db, "t", "--lines"],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                bufsize=0) as process:
+            for _ in range(3):
+                process.stdin.write(b"x\n")
+                self.assertEqual(len(process.stdout.readline()), 37)
+        self.assertEqual(self.pauses(), 0)
 
 
 if __name__ == "__main__":
