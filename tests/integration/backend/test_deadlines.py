@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests that the fleet page and `commands` show how long an unknown command
 can still run."""
+import contextlib
 import json
 import re
 import subprocess
@@ -11,6 +12,7 @@ import backend
 import git_history
 import rig
 import test_page
+from postbag_backend.cli.verbs import open_database
 from postbag_backend.report import date
 from postbag_backend.store import schema
 from postbag_backend.web.markup import utc
@@ -118,6 +120,22 @@ class Postgresql(test_page.OnPostgresql, Deadlines, Case):
             " TO shop; SET ROLE shop;"
             " UPDATE postbag_command SET expires_ms = 2000")
         self.assert_listed({"one": NOT_KNOWN}, f"{self.place}&user=shop")
+        self.assert_listed({"one": LATE})
+
+    def test_init_does_not_wait_for_an_open_transaction_of_a_service(self):
+        self.sql(f"DROP TRIGGER postbag_deadline_lowered {self.OF_TABLE}")
+        with contextlib.closing(open_database(self.place, False)) as service:
+            with service.transaction():
+                service.run("INSERT INTO postbag_command(gateway, name)"
+                            " VALUES ('a', 'unlock')")
+                done = subprocess.run(
+                    [sys.executable, "-Bm", "postbag_backend", "init", "--db",
+                     self.place], cwd=backend.PACKAGE, capture_output=True,
+                    text=True, timeout=rig.WAIT_S, check=True)
+        self.assertIn("shows no deadlines", done.stderr)
+        self.sql("DELETE FROM postbag_command")
+        self.call("init")
+        self.add("one", LATE, EARLY)
         self.assert_listed({"one": LATE})
 
     def test_deadline_can_be_lowered_if_an_upgrade_used_another_schema(self):

@@ -6,6 +6,7 @@ the deadline of its copy. So a trigger saves the old value, whatever `sends`
 says, which a restore can reset.
 """
 import contextlib
+import logging
 from collections.abc import Iterable
 
 from ..db.database import Database, json_array
@@ -44,16 +45,25 @@ SELECT id, nullif(max(ms), {NEVER}) FROM (
   FROM postbag_command WHERE id {{among}} UNION ALL
   SELECT id, expires_ms, NULL FROM postbag_deadline WHERE id {{among}}) AS d
 GROUP BY id HAVING max(ms) > coalesce(max(last_sent_ms), 0)"""
+log = logging.getLogger(__name__)
 
 
 def create_trigger(db: Database) -> None:
     """A restore of an older dump drops the trigger, but not the table. A role
     that may not create the trigger leaves it to the owner's `init`."""
-    is_sqlite = isinstance(db, Sqlite)
-    if not _has_trigger(db) and (is_sqlite or db.run(SHARE_SCHEMA)):
-        with db.attempt():
-            for statement in SQLITE if is_sqlite else POSTGRESQL:
-                db.run(statement)
+    if _has_trigger(db):
+        return
+    if isinstance(db, Sqlite):
+        _attempt(db, SQLITE)
+    elif db.run(SHARE_SCHEMA):
+        # While it waits for an open transaction, all new inserts wait too.
+        db.run("SAVEPOINT postbag; SET LOCAL lock_timeout = 1000")
+        try:
+            _attempt(db, POSTGRESQL)
+        except Exception as error:
+            db.run("ROLLBACK TO postbag")
+            log.warning("the back end shows no deadlines of commands until"
+                        " you run `init` again: %s", error)
 
 
 def read(db: Database, ids: Iterable[str]) -> dict[str, int | None]:
@@ -64,6 +74,12 @@ def read(db: Database, ids: Iterable[str]) -> dict[str, int | None]:
         if _has_trigger(db):
             return {each: ms for each, ms in db.run(LATEST, among, among)}
     return {}
+
+
+def _attempt(db: Database, statements: list[str]) -> None:
+    with db.attempt():
+        for statement in statements:
+            db.run(statement)
 
 
 def _has_trigger(db: Database) -> bool:
