@@ -71,6 +71,16 @@ class Rules(Server):
 
     # ---- after a restore ----
 
+    def test_resend_does_not_wait_behind_withdrawals(self):
+        for number in range(2 * commands.IN_FLIGHT):
+            self.sql("INSERT INTO postbag_request(id, gateway, name, payload)"
+                     " VALUES (?, 'a', 'withdraw', ?)", f"w{number}", b"{}")
+        self.sql("INSERT INTO postbag_request(id, gateway, name, payload)"
+                 " VALUES ('r', 'a', 'resend', ?)", b"{}")
+        self.assertEqual(
+            [each.topic.rpartition("/")[2] for each in self.due()],
+            ["resend"] + ["withdraw"] * (commands.IN_FLIGHT - 1))
+
     def test_command_from_a_backup_does_not_end_as_never_sent(self):
         self.restore_unsent()
         self.expire()

@@ -59,6 +59,7 @@ class Queue:
     is_in_doubt: str  # it may have been sent, although `sends` is 0
     needs_structured: str
     envelope: str  # the content type, the key, the version and the headers
+    is_last: str = "1 = 0"  # it lets all other rows go first
     subtopic: str | None = None  # replaces --commands
     before_send: Callable[[Database, list[Message]], None] | None = None
 
@@ -246,7 +247,7 @@ def _due(db: Database, queue: Queue) -> list[Row]:
     # With `+ 0`, the sort cannot become a scan of all settled commands.
     names = [name for name, in db.run(
         f"SELECT gateway FROM {waiting} AND {IS_DUE}"
-        f" ORDER BY c.number + 0 LIMIT {STEP_CANDIDATES}")]
+        f" ORDER BY {queue.is_last}, c.number + 0 LIMIT {STEP_CANDIDATES}")]
     if not names:
         return []
     due = _heads(db, queue, waiting + " AND gateway {among}",
@@ -265,6 +266,7 @@ def _heads(db: Database, queue: Queue, waiting: str,
     return db.run(f"""
         WITH queued AS (
           SELECT c.number, gateway, sends, structured, mqtt5, {IS_DUE} AS due,
+            {queue.is_last} AS is_last,
             last_sent_ms > {{now}} - {FIRST_RESEND_MS} AS recent,
             first_sent_ms >= contact_ms AS since_contact,
             row_number() OVER (PARTITION BY gateway, {queue.key}
@@ -280,13 +282,14 @@ def _heads(db: Database, queue: Queue, waiting: str,
               OVER earlier AS without_contact
           FROM queued WHERE place = 1
           WINDOW earlier AS (PARTITION BY gateway
-            ORDER BY sends = 0, due IS true, number ROWS UNBOUNDED PRECEDING))
+            ORDER BY sends = 0, due IS true, is_last, number
+            ROWS UNBOUNDED PRECEDING))
         SELECT number, sends, structured OR {queue.needs_structured}
         FROM heads WHERE due AND CASE
           WHEN sends > 0 THEN resend_slot <= {IN_FLIGHT}
           ELSE first_slot <= {IN_FLIGHT}
             AND without_contact <= {COMMANDS_WITHOUT_CONTACT} END
-        ORDER BY number LIMIT {STEP_COMMANDS}""", *values)
+        ORDER BY is_last, number LIMIT {STEP_COMMANDS}""", *values)
 
 
 def _note_send(db: Database, queue: Queue, number: int, sends: int,

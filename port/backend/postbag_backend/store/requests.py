@@ -68,8 +68,10 @@ def _claim_ids(db: Database, sent: list[Message]) -> None:
 
 # No request waits for another. A repeated `resend` is harmless, so
 # --resend-for does not end it. Every gateway can read the structured form.
+# A restore can cause thousands of withdrawals, which must not delay `recover`.
 QUEUE = commands.Queue(
     noun="request", key="c.id", first_sent="CAST(NULL AS bigint)",
     is_in_doubt="false", needs_structured="mqtt5 IS NOT true",
     envelope=f"'application/json', '{remote.KEY}', NULL, NULL",
+    is_last=f"c.name = '{remote.WITHDRAW}'",
     subtopic=remote.SUBTOPIC, before_send=_claim_ids)
