@@ -16,6 +16,9 @@ POLL_S = .2
 # complete, and PATIENCE_S applies otherwise.
 PATIENCE_S = 8
 STALL_S = 20
+# A slowed purge must delete this many rows in PATIENCE_S. That is a quarter of
+# its pace, which leaves time for the stalls of a card.
+PURGE_PROGRESS_ROWS = 256
 # The checker runs `postbag check --warn-age 1`, which must warn if a message
 # has waited for longer than this.
 OVERDUE_S = 3
@@ -195,16 +198,25 @@ class Episode:
         if self.has_waited_in_vain:
             return
         trails = [each.trail for each in gateway.relays]
-        rules = [lambda: model.unbounded_log(trails, relay.state())]
+        self.has_waited_in_vain |= not self._record(lasting(
+            lambda: model.unbounded_log(trails, relay.state()), PATIENCE_S,
+            lambda: self._purge_progress(relay.state())))
         if proxy.is_up and not proxy.refuse.share:
-            rules.append(lambda: model.held_up(self._view(relay)))
-        for rule in rules:
-            self.has_waited_in_vain |= not self._record(
-                lasting(rule, PATIENCE_S, lambda: relay.state().acked))
+            self.has_waited_in_vain |= not self._record(lasting(
+                lambda: model.held_up(self._view(relay)), PATIENCE_S,
+                lambda: relay.state().acked))
         if self.plan.way:
             bound = model.wait_bound(self._view(relay), proxy.refuse.covers)
             self.has_waited_in_vain |= not self._record(
                 lasting(lambda: self._kept_waiting(relay), bound))
+
+    def _purge_progress(self, state):
+        """On a card, an application commits all the time. The relay then
+        slows its purge to 128 rows a second (src/maintenance/purge_pace.h), so
+        a large backlog takes longer than PATIENCE_S to leave the log."""
+        if not self.world.progress:
+            return state.acked
+        return state.acked, state.settled_rows // PURGE_PROGRESS_ROWS
 
     def _completes(self):
         world = self.world
