@@ -2,6 +2,7 @@
 """Runs one `postbag relay` behind a proxy, and records what it sends."""
 import contextlib
 import os
+import re
 import signal
 import time
 from datetime import datetime
@@ -16,6 +17,11 @@ from proxy import Proxy
 def write(path, settings):
     with open(path, "w", encoding="utf-8") as file:
         file.write(options.ini(settings))
+
+
+def epochs(process):
+    """Returns the epochs at which the process has acquired the lease."""
+    return [int(n) for n in re.findall(r", epoch (\d+)\n", process.err())]
 
 
 class Relay:
@@ -102,16 +108,35 @@ class Relay:
         rig.wait_for(lambda: "outbound link: "
                      in self.process.err().rpartition(", epoch ")[2],
                      "the owner has started")
-        write(self.ini + ".standby", options.without_stored(self._settings)
-              if inherits and "receipt_topic" in self.applied
-              else self._settings)
+        may_be_detached = (self.trail.has_other_dest and
+                           self.device.limits()["overflow"] == "drop_oldest")
+        settings = self._settings
+        if inherits and "receipt_topic" in self.applied:
+            settings = options.without_stored(settings)
+            if may_be_detached:
+                # The standby may get the lease without standing by.  It then
+                # inherits only with this option (docs/delivery.md).
+                settings["receipt_inherit"] = 1
+        write(self.ini + ".standby", settings)
         standby = self._spawn(self.ini + ".standby")
-        standby.wait_err("standing by")
+        if not (may_be_detached and self._follows_a_detach(standby)):
+            standby.wait_err("standing by")
         self.stop(kill)
         self.proxy.starts += 1
         self.process, self.was_standby = standby, True
         standby.wait_err(", epoch ")
         self.trail.started_at = time.time()
+
+    def _follows_a_detach(self, standby):
+        """Whether the standby has got the lease because a detach had ended it.
+
+        A detach raises the epoch, and the owner then leaves the lease free for
+        a second.  A standby that takes the lease from its owner skips no
+        epoch, so it is not excused.
+        """
+        standby.wait_err(f" owns destination {self.dest}")
+        return any(epoch - 1 not in epochs(self.process)
+                   for epoch in epochs(standby)[:1])
 
     def stop(self, kill=False):
         if self.is_running():
