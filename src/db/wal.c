@@ -13,6 +13,7 @@
 #include "db/failed_sync.h"
 #include "db/fault.h"
 #include "db/file_format.h"
+#include "db/guard.h"
 #include "db/query.h"
 #include "db/transaction.h"
 #include "postbag/port.h"
@@ -269,7 +270,8 @@ void postbag__db_grow_to(struct db *db, int64_t bytes)
 {
     sqlite3_file *file = postbag__db_file(db);
 
-    if (sqlite3_db_cacheflush(db->handle) != SQLITE_OK ||
+    if (postbag__guard_check(db) != POSTBAG_OK ||
+        sqlite3_db_cacheflush(db->handle) != SQLITE_OK ||
         checkpoint_lock(db, SQLITE_SHM_LOCK) != SQLITE_OK)
         return;
     allocate_file(file, 1, 0, bytes);

@@ -92,8 +92,9 @@ POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
 /* Grows the database file to at least `bytes`, as far as the disk allows.  Does
  * nothing while a checkpoint is running.
  *
- * A rollback does not shrink the file again.  So the open transaction's pages are
- * first written to the WAL, and the file grows only if they fit there. */
+ * A rollback does not shrink the file again.  So the open transaction's pages, except
+ * for its commit frame, are first written to the WAL.  If that fails, or if the guard
+ * (guard.h) forbids a commit, the file does not grow. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
 /*
  * A checkpoint normally truncates the database file, and so removes its

@@ -221,6 +221,19 @@ CASE(test_file_does_not_grow_for_a_transaction_that_the_wal_cannot_take)
     assert_int_equal(postbag__db_end(db, POSTBAG_OK), POSTBAG_ENOSPC);
 }
 
+CASE(test_transaction_that_must_not_commit_is_not_flushed_to_grow_the_file)
+{
+    struct db *db = &start_on_disk(b, 1024 * MIB)->e.db;
+    int64_t bytes = postbag__db_file_bytes(db);
+
+    assert_ok(postbag__begin(db, DB_NORMAL));
+    assert_ok(postbag__exec(db, "CREATE TABLE new(a)"));
+    assert_ok(remove(sqlite3_filename_wal(postbag__db_path(db))));
+    postbag__db_grow_to(db, bytes + 8192);
+    assert_int_equal(postbag__db_file_bytes(db), bytes);
+    assert_int_equal(postbag__db_end(db, POSTBAG_OK), POSTBAG_ESTORAGE);
+}
+
 CASE(test_large_rolled_back_transaction_is_not_mistaken_for_a_full_disk)
 {
     int64_t commits;
