@@ -363,9 +363,12 @@ class Mounts(Case):
 
     def test_no_order_starts_after_a_reboot(self):
         self.connect()
+        # A command from an earlier boot has waited at least the time since
+        # boot, which the mock reboot does not reset.
+        ttl_s = 3600 + time.clock_gettime(time.CLOCK_BOOTTIME)
         for point, outcome in {**STEPS, "handler": ("not started", []),
                                "before-begin": ("not started", [])}.items():
-            litres = self.order_until(point)
+            litres = self.order_until(point, ttl_s)
             self.reboot()
             self.release(point)
             self.restart()
