@@ -346,9 +346,10 @@ class Steps(Case):
         self.assertEqual((units(same), units(new)), (workers, {
             *workers, "postbag-backend-push@push", "postbag-backup.timer"}))
 
+        # The command is from the backup, so it may have been sent since.
         shell.run("postbag-backend forget gw1")
         self.assertEqual(self.sql("SELECT state FROM postbag_command"),
-                         "expired")
+                         "unknown")
 
 
 class Monitor(Case):
