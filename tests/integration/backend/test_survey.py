@@ -145,12 +145,15 @@ class Workers(workers.Case):
     def miss_reports(self, *words):
         self.use_a_small_queue()
         worker = self.worker(*words)
+        # This message has no id, so it counts twice if the worker's end cuts
+        # off its PUBACK. Sending it first leaves that PUBACK far behind.
+        self.send(replace(bare(b"ok", "foreign", "health"), retained=True))
+        self.wait_count("postbag_message WHERE unprotected", 1)
         names = [f"g{n}" for n in range(150)]
         for part in names[:75], names[75:]:
             self.send(*map(will, part))
             self.wait_count(f"postbag_gateway WHERE name = '{part[-1]}'", 1)
-        self.send(report(0, "failed"), report(0, "forgotten"),
-                  replace(bare(b"ok", "foreign", "health"), retained=True))
+        self.send(report(0, "failed"), report(0, "forgotten"))
         self.wait_count(ONLINE, 3)
         worker.end()
         self.call("forget", "forgotten", "--db", self.url)
