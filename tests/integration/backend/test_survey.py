@@ -145,9 +145,11 @@ class Workers(workers.Case):
     def miss_reports(self, *words):
         self.use_a_small_queue()
         worker = self.worker(*words)
-        # This message has no id, so it counts twice if the worker's end cuts
-        # off its PUBACK. Sending it first leaves that PUBACK far behind.
-        self.send(replace(bare(b"ok", "foreign", "health"), retained=True))
+        # This message has no id, so it counts twice if it is in flight when
+        # the worker ends. It therefore comes first, and is retained only
+        # later, when no survey of this worker can fetch it.
+        foreign = bare(b"ok", "foreign", "health")
+        self.send(foreign)
         self.wait_count("postbag_message WHERE unprotected", 1)
         names = [f"g{n}" for n in range(150)]
         for part in names[:75], names[75:]:
@@ -160,6 +162,7 @@ class Workers(workers.Case):
         for name in "g0", "new", "+", "a/#":
             self.command(name)
         self.send(*[message(1, gateway="foreign")] * 130, will("failed"),
+                  replace(foreign, retained=True),
                   *(report(0, name) for name in ("new", *names)))
         self.worker(*words)
         returned = f"{ONLINE} AND name LIKE 'g%'"
