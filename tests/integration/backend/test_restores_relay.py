@@ -28,6 +28,7 @@ PUMP = """
 [consumer pump]
 filter = gw/{name}/cmd/pump
 identity = id
+reply_priority = 1
 exec = tee -a pumped
 """
 HANDLER = """
@@ -39,6 +40,23 @@ def pump(db, message):
                    f" VALUES ({mark}, {mark}, 'pump', {mark})"
                    " ON CONFLICT (id) DO NOTHING",
                    (f"{message.gateway}/{message.id}", message.gateway, b"x"))
+"""
+# `late` stands for `in_time` after the deadline of its commands has passed.
+REFUNDS = """
+import sqlite3
+def in_time(db, message, expires_ms=None):
+    def run(sql, *values):
+        is_sqlite = isinstance(db, sqlite3.Connection)
+        db.execute(sql if is_sqlite else sql.replace("?", "%s"), values)
+    if "causationid" in message.attributes:
+        run("INSERT INTO reply VALUES (?)", message.attributes["causationid"])
+    else:
+        run("INSERT INTO postbag_command(id, gateway, name, payload,"
+            " expires_ms) VALUES (?, ?, 'pump', ?, ?)"
+            " ON CONFLICT (id) DO NOTHING",
+            message.payload.decode(), message.gateway, b"x", expires_ms)
+def late(db, message):
+    in_time(db, message, expires_ms=1)
 """
 
 
@@ -212,6 +230,33 @@ class Sqlite(Case):
             worker.end()
         self.assertEqual((board.folder / "pumped").read_text(), "xxx")
         self.wait_rows("postbag_request WHERE name = 'resend'")
+
+    def test_stored_replies_show_which_expired_commands_have_run(self):
+        """After a restore, a reply can arrive before the handler has inserted
+        its command again. The manual therefore refunds by stored replies."""
+        Path("app.py").write_text(REFUNDS)
+        worker = self.run_worker("--handler=app:in_time")
+        self.sql("CREATE TABLE reply(command text)")
+        board = Board(self, "a")
+        self.send(1, board)
+        self.wait_rows("reply")
+        self.back_up()
+        self.send(2, board)
+        self.wait_rows("reply", 3)
+        self.send(0, board)
+        worker.end()
+        board.put(1)
+        self.restore()
+        self.run_worker("--handler=app:late")
+        self.recover("--wait", 0)
+        self.assertCountEqual(self.sql("SELECT command FROM reply"),
+                              [(each,) for each in board.readings[:3]])
+        self.wait_rows("postbag_command WHERE state <> 'waiting'", 4)
+        self.assertEqual(self.sql(
+            "SELECT id FROM postbag_command WHERE state = 'expired'"
+            " AND id NOT IN (SELECT command FROM reply)"),
+            [(board.readings[3],)])
+        self.assertEqual((board.folder / "pumped").read_text(), "xxx")
 
     def test_unsent_messages_during_a_failover_are_no_loss(self):
         Path("acl").write_text("topic readwrite gw/#\n")
