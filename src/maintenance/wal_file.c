@@ -13,6 +13,8 @@ enum {
     /* A newly opened -shm file has space to index this many WAL frames. */
     FIRST_SHM_FRAMES = 4062,
     SHM_AHEAD_FRAMES = 2000,
+    /* A WAL of this length is not worth the commit that would restart it. */
+    FEW_FRAMES = 16,
     RETRY_US = 5 * 1000 * 1000,
     SHORT_RETRY_US = 100 * 1000
 };
@@ -87,9 +89,22 @@ static int cut_to(struct wal_file *w, int64_t bytes)
     return result;
 }
 
-static int is_too_large(int64_t bytes, int64_t keep)
+/* Returns 1 if the WAL, whose file has `bytes` bytes, should be cut to `keep`.
+ *
+ * On a copy-on-write file system, a put needs free space for a copy of the WAL's
+ * frames (disk/room.c).  They count even after a checkpoint, until a commit restarts
+ * the WAL.  While puts are refused and the gateway is offline, no such commit may
+ * come.  So the WAL is also cut if its frames claim over half of the free space. */
+static int is_too_large(const struct wal_file *w, int64_t bytes, int64_t keep)
 {
-    return bytes > keep + keep / 4;
+    const struct room *r = &w->space->room;
+    int64_t frames = 0;
+
+    return bytes > keep + keep / 4 ||
+           (r->is_copy_on_write && postbag__room_is_short(r) &&
+               postbag__wal_frames(r->db, &frames) == POSTBAG_OK &&
+               frames > FEW_FRAMES &&
+               frames * r->page_size > r->disk_free_bytes / 2);
 }
 
 int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
@@ -105,7 +120,7 @@ int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
     w->was_short = is_short;
     w->retry_us = 0;
     err = postbag__wal_bytes(db, &bytes);
-    if (err != POSTBAG_OK || !is_too_large(bytes, keep))
+    if (err != POSTBAG_OK || !is_too_large(w, bytes, keep))
         return err;
     err = cut_to(w, keep);
     if (err == POSTBAG_OK)
@@ -117,9 +132,9 @@ int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
      *   truncated each time.
      * - The WAL is still too large, because a reader has prevented the
      *   truncation. */
-    if (!is_short || is_too_large(bytes, keep))
+    if (!is_short || is_too_large(w, bytes, keep))
         w->retry_us = now_us + (is_short ? SHORT_RETRY_US : RETRY_US);
-    return !is_too_large(bytes, keep);
+    return !is_too_large(w, bytes, keep);
 }
 
 int64_t postbag__wal_file_deadline(const struct wal_file *w)

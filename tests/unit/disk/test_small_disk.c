@@ -282,8 +282,8 @@ CASE(test_small_inserts_are_still_accepted_after_large_rows)
 
 /* ---- recovering free space ---- */
 
-/* Puts one message in its own transaction, then runs the relay for 100 ms. */
-static int put(struct bench *b, size_t bytes)
+/* Puts one message in its own transaction. */
+static int put_only(struct bench *b, size_t bytes)
 {
     static const char payload[LARGE_BYTES];
     const struct postbag_writer_config config = {.struct_size = sizeof(config),
@@ -301,6 +301,14 @@ static int put(struct bench *b, size_t bytes)
     err = postbag_put(writer, &message, NULL);
     assert_ok(postbag_commit(writer));
     postbag_writer_close(writer);
+    return err;
+}
+
+/* Puts one message, then runs the relay for 100 ms. */
+static int put(struct bench *b, size_t bytes)
+{
+    int err = put_only(b, bytes);
+
     relay_run_ms(&b->r, 100);
     if (b->r.out->in_flight == 0)
         /* Clear the mock transport's list of sent messages. */
@@ -351,6 +359,44 @@ CASE(test_puts_resume_after_a_copy_on_write_disk_was_full)
 {
     b->w.sim.is_copy_on_write = 1;
     assert_outages_end(b, 60000);
+}
+
+/* Bursts fill the WAL faster than the relay can checkpoint it. The link is
+ * dead, so no acknowledgement causes a commit that would restart the WAL.
+ * Puts must work again within `ms`, and the restarts must then stop. */
+static void assert_bursts_end(struct bench *b, int64_t disk_bytes, int ms)
+{
+    b->w.sim.is_copy_on_write = 1;
+    struct relay *r = start_on_disk(b, disk_bytes);
+
+    r->out->auto_settle = 0;
+    relay_run_ms(r, 1000);
+    for (int burst = 0; burst < 4; burst++) {
+        int err;
+
+        assert_ok(put_only(b, 100));
+        while ((err = put_only(b, 100)) == POSTBAG_OK)
+            continue;
+        assert_int_equal(err, POSTBAG_EFULL);
+        relay_run_ms(r, ms);
+    }
+    int64_t commits = commit_count(b);
+
+    relay_run_ms(r, 10000);
+    /* The relay may save its cursor once, when the PUBACKs time out. */
+    assert_in_range(commit_count(b) - commits, 0, 1);
+    assert_ok(put_only(b, 60000));
+}
+
+CASE(test_puts_resume_offline_after_a_burst_on_a_copy_on_write_disk)
+{
+    assert_bursts_end(b, 3 * MIB, 200);
+}
+
+CASE(test_puts_resume_offline_after_a_burst_into_a_prepared_wal)
+{
+    (void)prepare(b, 0);
+    assert_bursts_end(b, 10 * MIB, 6000);
 }
 
 CASE(test_puts_resume_after_a_full_disk_even_if_option_keep_s_is_set)

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "housekeeper_helpers.h"
-#include "postbag/prepare.h"
 #include "reset_bug.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
@@ -229,19 +228,6 @@ CASE(test_failed_write_makes_the_relay_truncate_the_wal_once_a_read_ends)
 CASE(test_wal_on_a_nearly_full_disk_is_truncated_when_a_long_read_ends)
 {
     assert_cut_after_failed_write(b, 400 * KIB, 10000);
-}
-
-/* Preallocates the WAL with postbag_prepare, and returns its size. */
-static int64_t prepare(struct bench *b, int64_t bytes)
-{
-    const struct postbag_admin_config config = {.struct_size = sizeof(config),
-        .db_path = b->w.t.path,
-        .port = &b->w.sim.port};
-
-    assert_int_equal(sqlite3_close(b->w.t.app), SQLITE_OK);
-    assert_ok(postbag_prepare(&config, 0, bytes, NULL));
-    b->w.t.app = tempdb_connect(&b->w.t);
-    return wal_bytes(b);
 }
 
 CASE(test_large_preallocated_wal_keeps_its_size)
