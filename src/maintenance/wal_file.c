@@ -13,8 +13,9 @@ enum {
     /* A newly opened -shm file has space to index this many WAL frames. */
     FIRST_SHM_FRAMES = 4062,
     SHM_AHEAD_FRAMES = 2000,
-    /* A WAL of this length is not worth the commit that would restart it. */
-    FEW_FRAMES = 16,
+    /* A WAL with no more data than this is not worth a commit that restarts it.
+       That commit leaves one page, which is never larger. */
+    SHORT_WAL_BYTES = 64 * 1024,
     RETRY_US = 5 * 1000 * 1000,
     SHORT_RETRY_US = 100 * 1000
 };
@@ -103,8 +104,8 @@ static int is_too_large(const struct wal_file *w, int64_t bytes, int64_t keep)
     return bytes > keep + keep / 4 ||
            (r->is_copy_on_write && postbag__room_is_short(r) &&
                postbag__wal_frames(r->db, &frames) == POSTBAG_OK &&
-               frames > FEW_FRAMES &&
-               frames * r->page_size > r->disk_free_bytes / 2);
+               frames * r->page_size >
+                   greater(SHORT_WAL_BYTES, r->disk_free_bytes / 2));
 }
 
 int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
