@@ -23,7 +23,7 @@
 #include "engine/engine.h"
 #include "fake_transport.h"
 #include "fuzz.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "sim_port.h"
 
 enum { MOST_CHANGES = 24, STEPS = 60, MOST_BYTES = 1 << 20 };

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "postbag/profile.h"
+#include "postbag/transport.h"
 
 static void demand(int holds, const char *what)
 {

@@ -49,7 +49,7 @@
 #include "deadly.h"
 #include "offspring.h"
 #include "own_connection.h"
-#include "postbag/slow.h"
+#include "postbag/inbox.h"
 #include "pull_one.h"
 #include "trouble.h"
 #include "words.h"

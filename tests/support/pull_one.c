@@ -6,7 +6,7 @@
  */
 #include "pull_one.h"
 
-#include "postbag/pull.h"
+#include "postbag/inbox.h"
 
 int pull_one(const struct postbag_port *port, struct postbag_writer *w,
     postbag_handler handler, void *ctx)

@@ -14,8 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "postbag/error.h"
 #include "postbag/linux.h"
+#include "postbag/postbag.h"
 
 static struct trouble trouble;
 static struct postbag_port port;

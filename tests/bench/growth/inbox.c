@@ -9,7 +9,7 @@
 #include "inbox_world.h"
 #include "meter.h"
 #include "postbag/admin.h"
-#include "postbag/pull.h"
+#include "postbag/inbox.h"
 #include "postbag/stats.h"
 
 enum { COMMANDS = 32, FEW = 8 };

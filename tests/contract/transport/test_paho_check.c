@@ -9,7 +9,7 @@
 
 #include "cases.h"
 #include "postbag/paho.h"
-#include "postbag/profile.h"
+#include "postbag/transport.h"
 
 static struct postbag_paho_config good(void)
 {

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "damage_case.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 /* ---- the salvage ------------------------------------------------------- */
 

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "damage_case.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "proof.h"
 #include "seed.h"
 

@@ -8,7 +8,7 @@
 
 #include <sqlite3.h>
 
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "tempdb.h"
 
 enum { MESSAGES = 60, STATES = 40 };

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "invariants.h"
-#include "postbag/pull.h"
+#include "postbag/inbox.h"
 #include "world.h"
 
 static int run(struct process *p, const char *sql)

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "memdisk.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "replies.h"
 #include "world.h"
 

@@ -7,7 +7,7 @@
 
 #include "memdisk.h"
 #include "postbag/admin.h"
-#include "postbag/slow.h"
+#include "postbag/inbox.h"
 #include "values.h"
 #include "world.h"
 

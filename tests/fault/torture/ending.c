@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fixture.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 enum { LONG_ENOUGH_MS = 60000 };
 

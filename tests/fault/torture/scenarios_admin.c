@@ -5,11 +5,8 @@
 #include <string.h>
 
 #include "fixture.h"
-#include "postbag/care.h"
-#include "postbag/inspect.h"
-#include "postbag/prepare.h"
+#include "postbag/admin.h"
 #include "postbag/stats.h"
-#include "postbag/upgrade.h"
 
 /* ---- creating and opening ----------------------------------------------- */
 

@@ -6,11 +6,9 @@
 #include <string.h>
 
 #include "fixture.h"
-#include "postbag/bulk.h"
-#include "postbag/slow.h"
+#include "postbag/inbox.h"
+#include "postbag/postbag.h"
 #include "postbag/stats.h"
-#include "postbag/versions.h"
-#include "postbag/watchdog.h"
 
 enum { LONG_MS = 2500, BACKOFF_MS = 120000 };
 

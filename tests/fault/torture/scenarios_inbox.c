@@ -6,8 +6,7 @@
 #include <string.h>
 
 #include "fixture.h"
-#include "postbag/claim.h"
-#include "postbag/pull.h"
+#include "postbag/inbox.h"
 
 static const char answer[] = "valve is open";
 

@@ -9,9 +9,7 @@
 #include <stdlib.h>
 
 #include "fixture.h"
-#include "postbag/care.h"
-#include "postbag/prepare.h"
-#include "postbag/upgrade.h"
+#include "postbag/admin.h"
 
 struct change {
     int (*make)(struct torture *t);

@@ -7,7 +7,7 @@
 #include "scenarios.h"
 
 #include "fixture.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 enum { APPLICATION_ID = 7, MAX_ROWS = 1000 };
 

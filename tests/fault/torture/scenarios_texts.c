@@ -7,9 +7,7 @@
 
 #include "fixture.h"
 #include "postbag/admin.h"
-#include "postbag/care.h"
 #include "postbag/linux.h"
-#include "postbag/profile.h"
 #include "postbag/transport.h"
 #ifdef TORTURE_PAHO
 #include "postbag/paho.h"
@@ -55,24 +53,10 @@ static int act_texts(struct torture *t)
         "the MQTT text check or a reason text is wrong");
     EXPECT(t, NOTE(t, postbag_sqlite_version, NULL)[0] == '3', "no SQLite 3");
     EXPECT(t, NOTE_BARE(t, postbag_linux_port)->uuid != NULL, "no port");
-    EXPECT(t, NOTE_BARE(t, postbag_linux_port_v2)->inherit_access != NULL,
-        "an old port");
     EXPECT(t,
-        NOTE_BARE(t, postbag_linux_port_v3)->struct_size ==
-            offsetof(struct postbag_port, process_id),
-        "an old port has grown");
-    EXPECT(t,
-        NOTE_BARE(t, postbag_linux_port_v4)->struct_size ==
-            offsetof(struct postbag_port, file_size),
-        "an old port has grown");
-    EXPECT(t,
-        NOTE_BARE(t, postbag_linux_port_v5)->struct_size ==
-            offsetof(struct postbag_port, at_thread_exit),
-        "an old port has grown");
-    EXPECT(t,
-        NOTE_BARE(t, postbag_linux_port_v6)->struct_size ==
+        NOTE_BARE(t, postbag_linux_port)->struct_size ==
             sizeof(struct postbag_port),
-        "the newest port has another size");
+        "the port has another size");
     const struct postbag_command made = {.struct_size = sizeof(made)};
     EXPECT(t, NOTE(t, postbag_reject, &made, "no") == POSTBAG_REJECT,
         "a command that the caller has made is not rejected");

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "fixture.h"
-#include "postbag/versions.h"
+#include "postbag/inbox.h"
 
 /* ---- messages ----------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fixture.h"
-#include "postbag/pressure.h"
+#include "postbag/stats.h"
 
 /* ---- open and close ----------------------------------------------------- */
 

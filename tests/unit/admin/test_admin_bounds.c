@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The admin API refuses invalid arguments. */
 #include "postbag/admin.h"
-#include "postbag/care.h"
 #include "postbag/linux.h"
 #include "temp_db.h"
 

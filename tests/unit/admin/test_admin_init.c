@@ -3,8 +3,8 @@
  * function are in test_admin.c. */
 #include <sys/stat.h>
 
+#include "postbag/admin.h"
 #include "postbag/linux.h"
-#include "postbag/prepare.h"
 #include "relay.h"
 #include "unit.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Inspects commands and dropped messages through the public API. */
-#include "postbag/inspect.h"
+#include "postbag/admin.h"
 #include "sim_port.h"
 #include "tempdb.h"
 #include "unit.h"

@@ -10,9 +10,7 @@
 #include "db/db.h"
 #include "engine_fixture.h"
 #include "own_connection.h"
-#include "postbag/care.h"
-#include "postbag/prepare.h"
-#include "postbag/upgrade.h"
+#include "postbag/admin.h"
 
 #define CASE(name) \
     CASE_OF(set_up_empty, tear_down, struct engine_fixture *d, name)

@@ -161,11 +161,14 @@ CASE_WITH(
 }
 
 CASE_WITH(set_up, tear_down,
-    test_wal_size_is_correct_with_an_older_version_of_the_port)
+    test_wal_size_is_correct_with_a_port_that_has_no_file_size)
 {
+    static struct postbag_port port;
     struct world *w = *state;
 
-    assert_ok(postbag__guard_open(&w->db, postbag_linux_port_v4()));
+    port = *postbag_linux_port();
+    port.file_size = NULL;
+    assert_ok(postbag__guard_open(&w->db, &port));
     test_wal_bytes_equal_the_size_of_the_wal_file(state);
 }
 

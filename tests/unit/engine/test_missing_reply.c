@@ -4,7 +4,7 @@
 #include "command_fixture.h"
 
 #include "postbag/admin.h"
-#include "postbag/claim.h"
+#include "postbag/inbox.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 #define MISSING "a command on cmd/a has ended without a reply"

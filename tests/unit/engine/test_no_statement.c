@@ -8,7 +8,7 @@
 #include "base/config.h"
 #include "db_invariants.h"
 #include "failing_sql.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "relay.h"
 
 /* ---- messages ---------------------------------------------------------- */

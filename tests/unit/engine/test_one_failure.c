@@ -7,7 +7,7 @@
 #include "failing_sql.h"
 #include "inbox/inbox_retention.h"
 #include "inbox_versions.h"
-#include "postbag/prepare.h"
+#include "postbag/admin.h"
 #include "relay.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "engine_fixture.h"
-#include "postbag/slow.h"
+#include "postbag/inbox.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 

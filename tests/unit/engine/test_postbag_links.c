@@ -2,7 +2,7 @@
 /* Tests struct postbag with an outbound and an inbound link.  Both links obey
  * postbag_link_hint and postbag_reconnect. */
 #include "engine_fixture.h"
-#include "postbag/bulk.h"
+#include "postbag/postbag.h"
 #include "postbag/stats.h"
 
 #include "base/live_path.h"

@@ -2,7 +2,7 @@
 /* Tests postbag_on_versions. It sets how one consumer treats a command whose
  * version skips ahead, repeats or goes back. All other consumers keep the rules
  * from the engine's options. */
-#include "postbag/versions.h"
+#include "postbag/inbox.h"
 
 #include "engine_fixture.h"
 

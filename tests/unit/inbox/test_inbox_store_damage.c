@@ -8,7 +8,7 @@
 #include "inbox/inbox_store.h"
 #include "inbox/versions/versions.h"
 #include "inbox_script.h"
-#include "postbag/pull.h"
+#include "postbag/inbox.h"
 #include "query/inspect_store.h"
 
 #define SCHEMA_SQL "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = "

@@ -6,7 +6,7 @@
 #include "inbox_world.h"
 
 #include "outbox/writer.h"
-#include "postbag/claim.h"
+#include "postbag/inbox.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 

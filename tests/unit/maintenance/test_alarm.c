@@ -3,7 +3,7 @@
  * time the outbox's fill level changes to another step, such as 50 or 80 %. */
 #include "maintenance/alarm.h"
 
-#include "postbag/pressure.h"
+#include "postbag/stats.h"
 #include "relay.h"
 #include "unit.h"
 

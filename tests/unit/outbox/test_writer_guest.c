@@ -196,9 +196,15 @@ CASE(test_writer_refuses_to_open_on_a_connection_whose_wal_was_deleted)
     assert_has(why.text, "locks");
 }
 
-CASE(test_commit_fails_on_a_deleted_wal_even_with_the_older_v3_port)
+CASE(test_commit_fails_on_a_deleted_wal_even_with_a_port_that_has_no_guard)
 {
-    port = postbag_linux_port_v3();
+    static struct postbag_port unguarded;
+
+    unguarded = *port;
+    unguarded.guard_new = NULL;
+    unguarded.guard_check = NULL;
+    unguarded.guard_free = NULL;
+    port = &unguarded;
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     drop_locks("");

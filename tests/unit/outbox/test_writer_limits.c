@@ -2,7 +2,7 @@
 /* Tests a put at the limit, and its effect on the caller's transaction. */
 #include "outbox/limit_store.h"
 #include "outbox/writer.h"
-#include "postbag/pressure.h"
+#include "postbag/stats.h"
 #include "sim_port.h"
 #include "tempdb.h"
 #include "unit.h"

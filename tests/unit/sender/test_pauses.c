@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests what a relay does while an operator has paused its destination. */
 #include "bench_admin.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
