@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/side_file.h"
 #include "recovery/salvage.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 

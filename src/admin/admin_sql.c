@@ -4,6 +4,7 @@
  * creates. */
 #include "base/error.h"
 #include "postbag/admin.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 /* The start of a query that returns the CREATE statements of our objects.  The query

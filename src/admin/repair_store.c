@@ -4,7 +4,9 @@
 
 #include "base/error.h"
 #include "outbox/discarded_store.h"
+#include "outbox/held_state.h"
 #include "outbox/held_store.h"
+#include "outbox/row.h"
 
 /* One transaction requeues or replays about this many bytes. */
 enum { STEP_BYTES = 128 * 1024, REPLAY_STEP_BYTES = 1024 * 1024 };

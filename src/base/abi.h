@@ -3,6 +3,8 @@
 #ifndef POSTBAG_SRC_ABI_H
 #define POSTBAG_SRC_ABI_H
 
+#include <stddef.h>
+
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 

@@ -8,6 +8,8 @@
 #ifndef POSTBAG_SRC_ARENA_H
 #define POSTBAG_SRC_ARENA_H
 
+#include <stddef.h>
+
 #include "postbag/postbag.h"
 
 struct arena {

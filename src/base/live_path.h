@@ -3,6 +3,8 @@
 #ifndef POSTBAG_SRC_LIVE_PATH_H
 #define POSTBAG_SRC_LIVE_PATH_H
 
+#include <stddef.h>
+
 #include "postbag/postbag.h"
 
 /*

@@ -2,6 +2,7 @@
 /* Validates UTF-8 (RFC 3629, section 4), and makes texts safe to print. */
 #include "base/utf8.h"
 
+#include <stdint.h>
 #include <string.h>
 
 #include "postbag/transport.h"

@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "base/arena.h"
 #include "bridge/echo.h"
 #include "bridge/records.h"
 #include "bridge/transient.h"

@@ -10,6 +10,7 @@
 #include "db/write_turn.h"
 #include "engine/postbag.h"
 #include "outbox/writer.h"
+#include "schema/meta_keys.h"
 
 /* How long to wait for SQLite's write lock: WAIT_MS in total, and TRY_MS per try.
  * A timeout costs a reconnect, or loses the message if its QoS is 0.  But the wait

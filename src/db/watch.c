@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/lesser.h"
+#include "db/wal.h"
 #include "postbag/port.h"
 
 enum { FIRST_STEP_US = 200, LAST_STEP_US = 100 * 1000 };

@@ -10,6 +10,7 @@
 #include "disk/room.h"
 #include "disk/spare.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* A safety margin that is subtracted from the allowance.  It leaves space for the
  * pages of other tables, and for the unused part of the last row's page. */

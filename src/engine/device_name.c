@@ -9,6 +9,7 @@
 #include "base/abi.h"
 #include "base/utf8.h"
 #include "db/page_check.h"
+#include "db/wal.h"
 #include "schema/on_demand_sql.h"
 
 enum { CHECK_MAX_BYTES = 16 << 20 };

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "base/rfc3339.h"
 #include "query/finding_store.h"
 #include "query/status_store.h"

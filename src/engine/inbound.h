@@ -11,6 +11,7 @@
 #ifndef POSTBAG_SRC_INBOUND_H
 #define POSTBAG_SRC_INBOUND_H
 
+#include "engine/connection.h"
 #include "engine/live.h"
 #include "engine/redelivery.h"
 #include "engine/values.h"

@@ -2,7 +2,9 @@
 #include "engine/reclaim.h"
 
 #include "base/lesser.h"
+#include "db/db.h"
 #include "outbox/gauge.h"
+#include "schema/meta_keys.h"
 
 enum {
     /* The pause between two deletions, which lets other writers take the write

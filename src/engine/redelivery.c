@@ -3,6 +3,7 @@
 
 #include "base/abi.h"
 #include "base/backoff.h"
+#include "db/wal.h"
 #include "inbox/inbox_limit.h"
 
 enum { CHECK_US = 500 * 1000, EXPECT_US = 30 * 1000 * 1000 };

@@ -2,8 +2,10 @@
 #include "engine/repair.h"
 
 #include "base/lesser.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/ledger.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 enum { BUSY_US = 100 * 1000 };

@@ -7,6 +7,7 @@
 #include "base/abi.h"
 #include "base/hash.h"
 #include "base/lesser.h"
+#include "mqtt/profile.h"
 #include "outbox/message.h"
 
 enum {

@@ -2,6 +2,7 @@
 #include "inbox/bookmark.h"
 
 #include "base/lesser.h"
+#include "db/db.h"
 #include "schema/meta_keys.h"
 
 enum { VALID_MS = 60 * 1000 };

@@ -2,9 +2,11 @@
 /* See consumer_store.h. */
 #include "inbox/consumer_store.h"
 
+#include "base/error.h"
 #include "base/jsonobject.h"
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "db/db.h"
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 

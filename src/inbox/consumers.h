@@ -8,6 +8,9 @@
 #ifndef POSTBAG_SRC_CONSUMERS_H
 #define POSTBAG_SRC_CONSUMERS_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "base/error.h"
 #include "mqtt/service.h"
 #include "postbag/inbox.h"

@@ -13,6 +13,9 @@
 #ifndef POSTBAG_SRC_INBOX_STORE_H
 #define POSTBAG_SRC_INBOX_STORE_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "base/arena.h"
 #include "base/moment.h"
 #include "db/db.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/inbox_yield.h"
 
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"

@@ -2,6 +2,7 @@
 /* See job_store.h. */
 #include "inbox/job_store.h"
 
+#include "db/db.h"
 #include "inbox/template.h"
 #include "mqtt/service.h"
 

@@ -7,6 +7,7 @@
 
 #include "base/backoff.h"
 #include "base/topicfilter.h"
+#include "db/query.h"
 #include "inbox/template.h"
 
 enum { PUT_AGAIN_US = 1000 * 1000, ANSWER_MS = 30000, ANSWER_CAP_MS = 3600000 };

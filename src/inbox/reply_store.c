@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/db.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_limit.h"
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
+#include "schema/meta_keys.h"
 #include "schema/on_demand_sql.h"
 
 /* The arguments ?3 to ?13 of a statement that uses REPLY_JSON. */

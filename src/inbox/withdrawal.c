@@ -7,6 +7,7 @@
 
 #include "base/topicfilter.h"
 #include "inbox/identity/identity.h"
+#include "inbox/inbox_errors.h"
 #include "inbox/mark.h"
 
 /* This bounds the time for which a request holds the write lock. */

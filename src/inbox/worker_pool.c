@@ -13,6 +13,7 @@
 
 #include <stdatomic.h>
 
+#include "base/error.h"
 #include "base/mem.h"
 #include "inbox/bookmark.h"
 #include "inbox/handling.h"

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/lesser.h"
+#include "base/moment.h"
+#include "db/db.h"
 #include "outbox/held_store.h"
 #include "outbox/receipt_store.h"
 

@@ -22,6 +22,7 @@
 #define POSTBAG_SRC_DETACH_H
 
 #include "outbox/detach_store.h"
+#include "outbox/lease.h"
 #include "outbox/limit_lag.h"
 #include "outbox/outbox_store.h"
 

@@ -4,6 +4,8 @@
 #ifndef POSTBAG_SRC_PROFILE_H
 #define POSTBAG_SRC_PROFILE_H
 
+#include <stddef.h>
+
 #include "postbag/transport.h"
 
 /* The properties of a message that a profile checks. */

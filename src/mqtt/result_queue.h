@@ -9,6 +9,7 @@
 #define POSTBAG_SRC_RESULT_QUEUE_H
 
 #include <stdatomic.h>
+#include <stdint.h>
 
 #include "postbag/postbag.h"
 

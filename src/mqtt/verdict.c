@@ -8,6 +8,8 @@
  */
 #include "mqtt/verdict.h"
 
+#include <stddef.h>
+
 #include "postbag/transport.h"
 
 enum verdict postbag__verdict(int reason)

@@ -14,6 +14,7 @@
 #include "outbox/discarded_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/retention.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 

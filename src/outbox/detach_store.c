@@ -2,6 +2,7 @@
 /* Stores each relay's detach_after_* options, for the other relays to read. */
 #include "outbox/detach_store.h"
 
+#include "db/db.h"
 #include "schema/on_demand_sql.h"
 
 #define HAS_TABLE "SELECT 1 FROM sqlite_schema WHERE name = 'outbox_detach'"

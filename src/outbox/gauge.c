@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "outbox/row.h"
+#include "schema/meta_keys.h"
 
 int64_t postbag__bulk_part(int64_t limit)
 {

@@ -15,6 +15,8 @@
 #ifndef POSTBAG_SRC_LANE_H
 #define POSTBAG_SRC_LANE_H
 
+#include <stdint.h>
+
 #include "postbag/postbag.h"
 
 /* The number of lanes: one for each priority. */

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/moment.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 
 enum {

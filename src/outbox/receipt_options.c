@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/db.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 enum { TOPIC, RECEIPT_TOPICS, RAW_TOPICS, SOURCE, TEXTS };

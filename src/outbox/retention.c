@@ -6,6 +6,7 @@
 
 #include "base/config.h"
 #include "base/lesser.h"
+#include "db/db.h"
 #include "outbox/detach_store.h"
 #include "schema/on_demand_sql.h"
 

@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "db/db.h"
 #include "outbox/receipt_options.h"
 #include "outbox/receipt_store.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 static const char *parse(const char *entry, int64_t *seq_out)
 {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "schema/meta_keys.h"
 
 #define ID(name) POSTBAG_PROBLEM_##name,

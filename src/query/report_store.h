@@ -7,6 +7,7 @@
 
 #include "base/moment.h"
 #include "db/db.h"
+#include "postbag/admin.h"
 #include "postbag/stats.h"
 
 /* Reads the statistics of the database file and the inbox. */

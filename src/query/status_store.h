@@ -8,6 +8,7 @@
 
 #include "base/moment.h"
 #include "db/db.h"
+#include "postbag/admin.h"
 #include "postbag/stats.h"
 
 /* Fills *out, at a cost that does not grow with the backlog.  To split out->held by

@@ -10,6 +10,7 @@
 #include "db/write_turn.h"
 #include "outbox/lost_store.h"
 #include "recovery/rebuild.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 enum { BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };

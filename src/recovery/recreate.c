@@ -16,6 +16,7 @@
 #include "outbox/limit_store.h"
 #include "outbox/lost_store.h"
 #include "outbox/profile_store.h"
+#include "schema/meta_keys.h"
 #include "schema/names.h"
 #include "schema/receipt_schema.h"
 #include "schema/recreated_sql.h"

@@ -9,6 +9,7 @@
 #include "recovery/salvage.h"
 
 #include "base/error.h"
+#include "db/db.h"
 #include "outbox/dest_store.h"
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
@@ -16,6 +17,7 @@
 #include "outbox/row.h"
 #include "recovery/salvage_application.h"
 #include "recovery/salvage_ledger.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/db.h"
 #include "db/stand_in.h"
 #include "recovery/salvage_opaque.h"
 

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "db/db.h"
 #include "db/db_json5.h"
 #include "outbox/dest_store.h"
 #include "outbox/lost_store.h"

@@ -4,6 +4,7 @@
 #include "recovery/salvage_opaque.h"
 
 #include "base/error.h"
+#include "db/db.h"
 #include "db/stand_in.h"
 
 /* Temporary names in the new database. */

@@ -11,6 +11,7 @@
 #include "outbox/profile_store.h"
 #include "recovery/released_limits.h"
 #include "recovery/verify_values.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 

@@ -27,6 +27,8 @@
 
 #include "postbag/port.h"
 #include "schema/drop_sql.h"
+#include "schema/fragments.h"
+#include "schema/meta_keys.h"
 #include "schema/on_demand_sql.h"
 
 /* clang-format off */

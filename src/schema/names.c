@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 #define SCHEMA_1 \

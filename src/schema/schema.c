@@ -7,6 +7,7 @@
  */
 #include "schema/schema.h"
 
+#include "schema/meta_keys.h"
 #include "schema/names.h"
 
 _Static_assert(POSTBAG_SCHEMA_VERSION == 1, "a new version needs a migration");

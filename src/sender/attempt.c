@@ -6,6 +6,7 @@
 
 #include "base/lesser.h"
 #include "outbox/coalesce_store.h"
+#include "outbox/held_store.h"
 #include "outbox/oversize.h"
 #include "sender/key_order.h"
 #include "sender/retain_order.h"

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "sender/crash_marks.h"
 
+#include "outbox/held_state.h"
+
 void postbag__marks_begin(struct crash_marks *m, uint32_t window)
 {
     m->is_for_held = m->marks[MARK_HELD].crashes >= CRASHES_ISOLATE;

@@ -5,8 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/meter.h"
 #include "base/utf8.h"
+#include "db/db.h"
 #include "db/db_json5.h"
+#include "mqtt/verdict.h"
 
 #define HANGS_UP "the broker hangs up on this topic"
 

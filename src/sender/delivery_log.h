@@ -4,7 +4,9 @@
 #ifndef POSTBAG_SRC_SENDER_DELIVERY_LOG_H
 #define POSTBAG_SRC_SENDER_DELIVERY_LOG_H
 
+#include "base/log.h"
 #include "mqtt/result_queue.h"
+#include "outbox/held_store.h"
 #include "sender/context.h"
 #include "sender/window.h"
 

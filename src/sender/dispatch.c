@@ -6,6 +6,9 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "outbox/lane.h"
+#include "outbox/lease.h"
+#include "outbox/row.h"
 #include "sender/attempt.h"
 
 enum { KEY_BUCKETS = 1024 };

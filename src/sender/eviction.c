@@ -2,7 +2,11 @@
 #include "sender/eviction.h"
 
 #include "base/lesser.h"
+#include "db/db.h"
 #include "outbox/drop_store.h"
+#include "outbox/held_store.h"
+#include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* A step drops at most about this many bytes. */
 enum { STEP_BYTES = 64 * 1024 };

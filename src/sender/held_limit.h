@@ -30,6 +30,7 @@
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
 
+#include "outbox/held_store.h"
 #include "sender/context.h"
 
 /* A held queue of up to this many rows counts as small.  Its rows are added and

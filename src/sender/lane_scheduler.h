@@ -10,6 +10,8 @@
 #ifndef POSTBAG_SRC_LANE_SCHEDULER_H
 #define POSTBAG_SRC_LANE_SCHEDULER_H
 
+#include <stdint.h>
+
 #include "outbox/lane.h"
 
 struct lane_scheduler {

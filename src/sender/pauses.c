@@ -2,6 +2,8 @@
 /* See pauses.h. */
 #include "sender/pauses.h"
 
+#include "base/log.h"
+#include "base/meter.h"
 #include "outbox/outbox_store.h"
 
 int postbag__pauses_refresh(struct pauses *p)

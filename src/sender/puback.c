@@ -2,7 +2,9 @@
 /* See puback.h. */
 #include "sender/puback.h"
 
+#include "outbox/lane.h"
 #include "sender/retain_order.h"
+#include "sender/window.h"
 
 /* Returns 1 if storing a result should be tried again after the error `err`.  That
  * includes EIO, although the failed COMMIT may have taken effect: storing the same

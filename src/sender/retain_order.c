@@ -2,8 +2,11 @@
 #include "sender/retain_order.h"
 
 #include "base/lesser.h"
+#include "db/db.h"
+#include "outbox/lease.h"
 #include "outbox/outbox_store.h"
 #include "schema/on_demand_sql.h"
+#include "sender/context.h"
 
 /* At most this many rows of the log are searched for an older retained value.
  * If there are more rows, such a value is assumed to exist. */

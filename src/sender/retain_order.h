@@ -16,6 +16,7 @@
 
 #include "outbox/lane.h"
 #include "outbox/row.h"
+#include "sender/cursor.h"
 #include "sender/held_queue.h"
 #include "sender/window.h"
 

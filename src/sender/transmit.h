@@ -5,8 +5,11 @@
 #define POSTBAG_SRC_SENDER_TRANSMIT_H
 
 #include "base/moment.h"
+#include "outbox/row.h"
+#include "sender/context.h"
 #include "sender/envelope/envelope.h"
 #include "sender/flow.h"
+#include "sender/window.h"
 
 struct transmit {
     struct sender_context *ctx;

@@ -4,6 +4,9 @@
 #ifndef POSTBAG_INI_OPTIONS_H
 #define POSTBAG_INI_OPTIONS_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 #include "ini/quantity.h"
 #include "postbag/paho.h"
 

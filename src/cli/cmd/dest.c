@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* The subcommands `dest ls`, `dest add` and `dest remove`. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cmd/cmd.h"
 #include "common/rows.h"
+#include "postbag/admin.h"
 
 enum { NAME_SIZE = 65 };
 

@@ -8,6 +8,7 @@
 #include "cmd/cmd.h"
 #include "common/rows.h"
 #include "inbox/inbox_errors.h"
+#include "postbag/admin.h"
 #include "state/report.h"
 
 /* Finish printing a list, and close `a`.  `err` is the result of the library call

@@ -10,10 +10,13 @@
 
 #include "base/lesser.h"
 #include "cmd/check.h"
+#include "cmd/cmd.h"
 #include "common/when.h"
+#include "postbag/admin.h"
 #include "postbag/stats.h"
 #include "postbag/transport.h"
 #include "state/problems.h"
+#include "state/report.h"
 
 /* ---- Prometheus text format 0.0.4 --------------------------------------- */
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* doctor --salvage: copies the readable data to a new database. */
 #include <errno.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cmd/cmd.h"
 #include "common/progress.h"
+#include "postbag/admin.h"
 #include "state/live.h"
 
 static int table_plain(void *ctx, const char *name, int64_t rows,

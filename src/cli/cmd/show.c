@@ -7,6 +7,7 @@
 #include "cmd/cmd.h"
 #include "common/detail.h"
 #include "inbox/inbox_errors.h"
+#include "postbag/admin.h"
 #include "state/report.h"
 
 /* ---- a message --------------------------------------------------------- */

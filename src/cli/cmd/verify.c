@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* The `postbag verify` command. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cmd/cmd.h"
 #include "common/mark.h"
 #include "common/progress.h"
+#include "postbag/admin.h"
 
 struct check {
     struct json *json;

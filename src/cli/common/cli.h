@@ -3,6 +3,7 @@
 #ifndef POSTBAG_CLI_CLI_H
 #define POSTBAG_CLI_CLI_H
 
+#include "common/args.h"
 #include "common/error.h"
 #include "postbag/admin.h"
 

@@ -6,6 +6,10 @@
 #ifndef POSTBAG_CLI_DETAIL_H
 #define POSTBAG_CLI_DETAIL_H
 
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/args.h"
 #include "common/out.h"
 #include "postbag/admin.h"
 

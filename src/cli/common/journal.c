@@ -3,12 +3,14 @@
 #include "common/journal.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/out.h"
 #include "common/stderr_queue.h"
 #include "common/when.h"
+#include "postbag/postbag.h"
 
 enum { MOST_LINES = 200, WITHIN_MS = 60000, LINE_BYTES = 4096 };
 

@@ -4,6 +4,7 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "common/journal.h"
@@ -11,6 +12,8 @@
 #include "common/terminal.h"
 #include "common/when.h"
 #include "postbag/linux.h"
+#include "postbag/port.h"
+#include "postbag/postbag.h"
 
 enum { MOST_CELLS = 40, LEAST_CELLS = 5 };
 enum { FIRST_US = 500000, EVERY_US = 100000, HIDDEN_US = 200000 };

@@ -3,6 +3,7 @@
 #ifndef POSTBAG_CLI_ROWS_H
 #define POSTBAG_CLI_ROWS_H
 
+#include "common/out.h"
 #include "common/table.h"
 
 struct rows {

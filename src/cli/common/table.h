@@ -4,6 +4,8 @@
 #ifndef POSTBAG_CLI_TABLE_H
 #define POSTBAG_CLI_TABLE_H
 
+#include <stdint.h>
+
 #include "common/out.h"
 
 /* The kind of a column decides how a cell that is too wide is shortened.

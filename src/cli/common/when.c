@@ -10,6 +10,7 @@
 
 #include "base/rfc3339.h"
 #include "postbag/linux.h"
+#include "postbag/port.h"
 
 int when_read(const char *text, int64_t *ms)
 {

@@ -2,6 +2,8 @@
 /* See forward_check.h. */
 #include "config/forward_check.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "postbag/linux.h"
+#include "postbag/port.h"
 
 enum { UP = 1, LOST = 2, SETTLED = 4, SUBSCRIBED = 8, ARRIVED = 16 };
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/lesser.h"
 #include "common/when.h"
 
 /* WAIT_MS is a little longer than the relay's timeout for a silent broker.  The

@@ -6,6 +6,8 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -16,6 +18,7 @@
 #include "common/out.h"
 #include "ini/command_line.h"
 #include "ini/consumer.h"
+#include "postbag/transport.h"
 #include "relay/program.h"
 #include "relay/run_lock.h"
 #include "remote.h"

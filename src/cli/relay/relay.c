@@ -26,6 +26,7 @@
 #include "config/config_read.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
+#include "ini/options.h"
 #include "ini/production.h"
 #include "ini/sections.h"
 #include "postbag/linux.h"

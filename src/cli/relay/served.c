@@ -14,6 +14,7 @@
 
 #include "base/lesser.h"
 #include "base/mem.h"
+#include "common/error.h"
 #include "common/journal.h"
 #include "common/progress.h"
 #include "common/when.h"
@@ -28,6 +29,7 @@
 #include "ini/production.h"
 #include "ini/transports.h"
 #include "postbag/linux.h"
+#include "postbag/stats.h"
 #include "remote.h"
 #include "run_dir.h"
 

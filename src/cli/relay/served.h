@@ -8,6 +8,7 @@
 
 #include "bridge/bridge.h"
 #include "common/cli.h"
+#include "config/config.h"
 #include "config/databases.h"
 #include "relay/consumers.h"
 

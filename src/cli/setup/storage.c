@@ -14,6 +14,7 @@
 #include "base/lesser.h"
 #include "common/cli.h"
 #include "postbag/linux.h"
+#include "postbag/port.h"
 
 enum { KIB = 1024, MIB = KIB * KIB };
 

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "inbox/template.h"
+#include "postbag/transport.h"
 
 static int equals(const char *word, size_t len, const char *name)
 {

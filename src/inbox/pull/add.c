@@ -10,7 +10,9 @@
 #include "base/error.h"
 #include "db/db.h"
 #include "inbox/inbox_room.h"
+#include "outbox/gauge.h"
 #include "outbox/writer.h"
+#include "schema/meta_keys.h"
 
 static int check_arguments(
     const struct postbag_command *c, int64_t ttl_ms, struct postbag_fault *why)

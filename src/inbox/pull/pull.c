@@ -24,9 +24,11 @@
 #include "db/rest.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
+#include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 #include "inbox/reply_store.h"
 #include "outbox/writer.h"
+#include "schema/meta_keys.h"
 
 static struct inbox_now now_of(const struct postbag_writer *w)
 {

@@ -10,6 +10,7 @@
  * They delete a key's row once the command with that version has left the inbox
  * and no command of the key is deferred.
  */
+#include "inbox/versions/versions.h"
 
 #include "base/error.h"
 #include "base/mem.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/versions/order.h"
 
+#include <stddef.h>
 #include <string.h>
 
 static int read_rule(enum order_rule *out, const char *name, const char *text,

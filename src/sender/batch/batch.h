@@ -17,10 +17,20 @@
 #ifndef POSTBAG_SRC_SENDER_BATCH_H
 #define POSTBAG_SRC_SENDER_BATCH_H
 
+#include "base/arena.h"
 #include "mqtt/result_queue.h"
 #include "outbox/detach_store.h"
 #include "outbox/lane.h"
+#include "outbox/row.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
+#include "sender/delivery_log.h"
+#include "sender/expiry/expiry.h"
+#include "sender/flow.h"
+#include "sender/held_queue.h"
 #include "sender/receipts/receipts.h"
+#include "sender/transmit.h"
+#include "sender/window.h"
 
 struct batch {
     struct sender_context *ctx;

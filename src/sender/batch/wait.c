@@ -23,6 +23,7 @@
 #include "mqtt/link.h"
 #include "outbox/gauge.h"
 #include "schema/meta_keys.h"
+#include "sender/schedule.h"
 
 enum {
     /* Ending the wait at this fill leaves room for puts while the rows are sent. */

@@ -2,6 +2,8 @@
 /* See discards.h. */
 #include "sender/expiry/discards.h"
 
+#include "outbox/lease.h"
+
 enum { HELD_ROWS = 64 }; /* the most held rows that one step drops */
 
 int postbag__discards_load(struct discards *d, const struct held_queue *held)

@@ -3,6 +3,10 @@
 #include "sender/expiry/expiry.h"
 
 #include "base/lesser.h"
+#include "base/moment.h"
+#include "db/db.h"
+#include "outbox/lane.h"
+#include "outbox/lease.h"
 #include "outbox/oversize.h"
 #include "sender/expiry/ttl_store.h"
 

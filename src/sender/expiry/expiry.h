@@ -39,8 +39,12 @@
 #ifndef POSTBAG_SRC_SENDER_EXPIRY_H
 #define POSTBAG_SRC_SENDER_EXPIRY_H
 
+#include "outbox/row.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
 #include "sender/expiry/discards.h"
 #include "sender/expiry/first_seen.h"
+#include "sender/held_queue.h"
 
 struct expiry {
     struct sender_context *ctx;

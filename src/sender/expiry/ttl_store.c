@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "base/moment.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 

@@ -3,6 +3,9 @@
 #include "sender/receipts/setup.h"
 
 #include "base/error.h"
+#include "base/log.h"
+#include "db/db.h"
+#include "outbox/lease.h"
 #include "outbox/receipt_options.h"
 
 static struct receipt_options own_options(

@@ -18,6 +18,7 @@
 #include "sender/retry/retry.h"
 
 #include "base/lesser.h"
+#include "mqtt/verdict.h"
 
 /* A disconnect within this time after a refusal is taken to be caused by that
  * refusal. */

@@ -5,6 +5,7 @@
 #include "sender/retry/retry.h"
 
 #include "base/config.h"
+#include "mqtt/verdict.h"
 #include "outbox/outbox_store.h"
 
 /* ---- before a send ---- */

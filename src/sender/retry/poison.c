@@ -16,6 +16,7 @@
 
 #include "base/config.h"
 #include "base/lesser.h"
+#include "mqtt/verdict.h"
 
 /* A suspect waits for another message's PUBACK, which proves that the connection
  * works.  Once the connection is this old, the suspect may stop waiting (see

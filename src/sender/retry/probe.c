@@ -18,6 +18,7 @@
 #include "sender/retry/retry.h"
 
 #include "base/lesser.h"
+#include "mqtt/verdict.h"
 #include "outbox/outbox_store.h"
 
 enum {
