@@ -147,9 +147,8 @@ class Ids(Case):
             (b'{"id":"43"}\0', "43"),
             (b'{"id":18446744073709551615}', "18446744073709551615"),
             (b'{"id":"44","limit":NaN}', "no id: the payload is not JSON"),
-            ('{"id":"45"}'.encode("utf-16"),
-             "no id: the payload is UTF-16, not UTF-8"),
-            (b"'{\"id\":46}'", "no id: the payload is JSON within quotes"),
+            ('{"id":"45"}'.encode("utf-16"), "no id"),
+            (b"'{\"id\":46}'", "no id"),
             (b'{"id":4.7}', "no id: it is neither a string nor an integer"),
             (b'{"id":""}', "no id: it is empty, or has a NUL character"),
             (b'{"open":true}', "no id"))

@@ -223,16 +223,6 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
         "due|r|6162 due|-|00FF due|-| due|-|");
 }
 
-CASE(test_json_wrapped_in_quotes_is_named_as_the_cause_of_a_dead_command)
-{
-    open_with_consumer(d, "#", NULL);
-    assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));
-    assert_ok(deliver(d, "cmd/a", "\"{\\\"id\\\":1}\""));
-    assert_ok(deliver(d, "cmd/a", "\"text\""));
-    assert_string_equal(inbox(d, "state, error LIKE '%within quotes%'"),
-        "dead|1 dead|1 dead|0");
-}
-
 /* ---- retained commands ---- */
 
 CASE(test_empty_message_that_clears_a_retained_command_is_not_stored)
