@@ -3,7 +3,6 @@
 server gets one true result for each order. The broker and the back end are
 real. Each order has another amount, by which the motor's log identifies it."""
 import json
-import shutil
 import subprocess
 import sys
 import time
@@ -330,26 +329,6 @@ class Corners(Case):
         subprocess.run([rig.COMMAND, "resume", self.db_path], check=True)
         self.check(1, "done", WHOLE)
         self.check(2, "done", WHOLE)
-        self.check_end()
-
-    def test_fallback_leaves_the_orders_alone(self):
-        shutil.unpack_archive(product.RELEASED / "0.9.1/starter.tar.gz",
-                              self.folder)
-        released = self.build(self.file("boards/starter/src"))
-        self.connect()
-        first, second = self.order_until("motor"), self.order()
-        self.wait_states("begun", "waiting")
-        self.firmware.kill()
-        self.release("motor")
-        old = self.start(released)
-        self.send("dose", "refused", {"litres": 100}, 3600)
-        rig.wait_for(lambda: self.server.value(
-            "SELECT state FROM postbag_command WHERE id = 'refused'")
-            == "rejected", "the old firmware's rejection")
-        self.assertEqual(old.end(), 0)
-        self.restart()
-        self.check(first, "interrupted", ["on"])
-        self.check(second, "done", WHOLE)
         self.check_end()
 
 

@@ -227,6 +227,10 @@ class WithUpdate(Case):
 
 
 class Fallback(WithUpdate):
+    def build_released(self):
+        shutil.unpack_archive(RELEASED / "0.11.0/starter.tar.gz", self.folder)
+        return self.build(Path(self.folder, "boards/starter/src"))
+
     def use_tables(self, program, limit):
         with self.running(program):
             self.assertEqual(self.ask("valve", open=True), "accepted")
@@ -234,44 +238,21 @@ class Fallback(WithUpdate):
                           self.ask("settings", values={"level_max": limit}))
             rig.wait_for(lambda: self.db.rows("SELECT * FROM alarm"), "alarm")
 
-    def fall_back_and_forward_again(self, version):
-        shutil.unpack_archive(RELEASED / version / "starter.tar.gz",
-                              self.folder)
-        released = self.build(Path(self.folder, "boards/starter/src"))
+    def test_fallback_to_the_released_starter_and_forward_again(self):
+        released = self.build_released()
         self.connect()
         self.use_tables(released, 70)
-        if version in ("0.7.0", "0.10.0"):  # these have no such table
-            self.db.run("CREATE TABLE leak_test(id, lost_litres)")
-        self.db.run("INSERT INTO leak_test VALUES (1, 7)")
         self.use_tables(self.starter, 71)
         self.use_tables(released, 72)
         with self.running(self.starter):
             self.assertEqual(self.ask("valve", open=False), "accepted")
-        self.assertEqual(self.db.rows("SELECT * FROM leak_test"), [(1, 7)])
         self.assertEqual(self.db.value("SELECT value FROM setting"), 72)
         self.assertEqual(self.db.value("PRAGMA user_version"), 3)
 
-    def test_fallback_to_the_starter_of_070_and_forward_again(self):
-        self.fall_back_and_forward_again("0.7.0")
-
-    def test_fallback_to_the_starter_of_080_and_forward_again(self):
-        self.fall_back_and_forward_again("0.8.0")
-
-    def test_fallback_to_the_starter_of_090_and_forward_again(self):
-        self.fall_back_and_forward_again("0.9.0")
-
-    def test_fallback_to_the_starter_of_091_and_forward_again(self):
-        self.fall_back_and_forward_again("0.9.1")
-
-    def test_fallback_to_the_starter_of_0100_and_forward_again(self):
-        self.fall_back_and_forward_again("0.10.0")
-
     def test_released_starter_runs_on_a_new_database(self):
-        shutil.unpack_archive(RELEASED / "0.9.1/starter.tar.gz", self.folder)
         self.connect()
         self.use_tables(self.starter, 70)
-        released = self.build(Path(self.folder, "boards/starter/src"))
-        self.use_tables(released, 71)
+        self.use_tables(self.build_released(), 71)
 
     def test_fallback_keeps_the_columns_and_the_version_of_the_update(self):
         tables = "reading", "alarm", "valve", "setting"

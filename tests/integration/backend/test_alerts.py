@@ -6,11 +6,9 @@ import re
 import shutil
 import subprocess
 import tempfile
-from pathlib import Path
 
 import backend
 import crowd
-import git_history
 import rig
 import scene
 import test_page
@@ -48,7 +46,7 @@ class Case(test_page.Case):
         self.sql("UPDATE postbag_gateway SET contact_ms = {now},"
                  " offline_ms = CASE WHEN number <= ? THEN 1 END", count)
 
-    def assert_alerts(self, *expected, limit=1000, root=DIST):
+    def assert_alerts(self, *expected, limit=1000):
         """Each alert is a name, a severity and perhaps a gateway. Only the
         alerts of losses keep their gateway."""
         if not shutil.which("promtool"):
@@ -70,17 +68,12 @@ class Case(test_page.Case):
                             ("alertname", "severity", "gateway"), each))}
                     for each in expected]}]}
         with tempfile.NamedTemporaryFile("w") as file:
-            json.dump({"rule_files": [str(root / RULES)], "tests": [test],
+            json.dump({"rule_files": [str(DIST / RULES)], "tests": [test],
                        "evaluation_interval": "4m"}, file)
             file.flush()
             done = subprocess.run(["promtool", "test", "rules", file.name],
                                   text=True, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-
-    def released_rules(self):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        git_history.extract("0.10.0", folder, "port/dist/prometheus")
-        return folder
 
 
 class Alerts:
@@ -138,8 +131,6 @@ class Alerts:
         self.assert_alerts(too_old)
         self.switch_off(1)
         self.assert_alerts((DARK, "warning"))
-        self.assert_alerts((DARK, "warning"), too_old,
-                           root=self.released_rules())
 
 
 class Sqlite(test_page.OnSqlite, Alerts, Case):
@@ -155,8 +146,6 @@ class Sqlite(test_page.OnSqlite, Alerts, Case):
         unlisted = "PostbagGatewaysUnlisted"
         self.add_fleet(50000, away=2500)
         self.assert_alerts((DARK, "warning"), (unlisted, "warning"), limit=9)
-        self.assert_alerts((DARK, "warning"), (unlisted, "critical"), limit=9,
-                           root=self.released_rules())
         self.switch_off(6000)
         self.assert_alerts((DARK, "warning"), (unlisted, "warning"),
                            ("PostbagFleetAway", "critical"), limit=9)

@@ -3,7 +3,7 @@
 The gateways run the settings examples, against two shared workers on
 PostgreSQL. A seeded random sequence changes settings, kills processes, and
 resets or restores databases. Another test uses the worker and clients of
-release 0.5.0, from the git history.
+the last release, from the git history.
 
 The example for Node takes part if the clients' tests have installed its SQLite
 driver."""
@@ -153,10 +153,9 @@ class Mix(workers.Case):
             event()
             time.sleep(self.random.uniform(0, 0.3))  # varies the timing
 
-    def test_settings_converge_with_the_worker_and_clients_of_0_5_0(self):
-        # The examples of 0.6.0 are the last that run on those clients.
-        git_history.extract("0.5.0", "old/port", "port")
-        git_history.extract("0.6.0", f"old/{EXAMPLES}", EXAMPLES)
+    def test_settings_converge_with_the_released_worker_and_clients(self):
+        for part in "port", EXAMPLES:
+            git_history.extract(git_history.LAST, f"old/{part}", part)
         self.source = Path("old").resolve()
         worker = self.worker("--alone")
         self.set("*", "interval_s", 60)

@@ -89,7 +89,7 @@ class Deadlines:
 
     def test_deadlines_are_saved_after_a_rollback(self):
         old = self.enterContext(tempfile.TemporaryDirectory())
-        git_history.extract("0.10.0", old, "port/backend")
+        git_history.extract(git_history.LAST, old, "port/backend")
         self.call("init", package=old)
         self.add("one", LATE, EARLY)
         self.assertIn("one", self.call("commands", package=old))

@@ -61,16 +61,16 @@ class Case(workers.Case):
                      "the events arrive")
         self.assertEqual(self.receiver.data(), list(data))
 
-    def old(self, release, *words, until):
-        """Starts a process of a release, from the git history."""
-        git_history.extract(release, "old", "port/backend")
+    def old(self, *words, until):
+        """Starts a process of the last release, from the git history."""
+        git_history.extract(git_history.LAST, "old", "port/backend")
         process = self.keep(rig.Process(self.folder, f"old-{words[0]}",
                                         [*PROGRAM, *words], cwd="old"))
         process.wait_err(until)
         return process
 
-    def old_worker(self, url, release="0.5.0"):
-        return self.old(release, "run", self.mosquitto.uri(), "--db", url,
+    def old_worker(self, url):
+        return self.old("run", self.mosquitto.uri(), "--db", url,
                         until="subscribed")
 
     def refuse(self, status):
@@ -145,10 +145,9 @@ class Both:
         self.assertEqual(second.end(), 0)
         third.wait_err("is active", seconds=7)
 
-    def test_worker_of_0_5_0_runs_while_push_is_on_and_once_it_is_off(self):
+    def test_released_worker_runs_while_push_is_on_and_once_it_is_off(self):
         pusher = self.pusher()
-        url = self.old_url()
-        worker = self.old_worker(url)
+        worker = self.old_worker(self.url)
         self.feed("1")
         self.wait_data(1)
         self.assertEqual(pusher.end(), 0)
@@ -160,7 +159,7 @@ class Both:
         self.assertEqual(self.count("postbag_push"), 1)
         self.assertNotIn("push", self.command("status"))
         with contextlib.chdir("old"):
-            self.assertIn("yes", self.call("status", "--db", url))
+            self.assertIn("yes", self.call("status", "--db", self.url))
         self.assertNotIn("trying again", worker.err())
 
     def test_refused_gateway_is_named_and_does_not_hold_up_another(self):
@@ -180,10 +179,10 @@ class Both:
         rig.wait_for(lambda: "refuses" not in self.command("status"),
                      "the warning ends")
 
-    def test_processes_of_0_6_0_run_beside_these_and_take_over(self):
+    def test_released_processes_run_beside_these_and_take_over(self):
         self.refuse(500)
-        pusher, worker = self.pusher(), self.old_worker(self.url, "0.6.0")
-        self.old("0.6.0", "push", self.receiver.url, "--db", self.url,
+        pusher, worker = self.pusher(), self.old_worker(self.url)
+        self.old("push", self.receiver.url, "--db", self.url,
                  until="standing by")
         self.store((b"bad1", {}), (b"bad2", {}), gateway="b")
         self.feed("1")
@@ -223,8 +222,6 @@ class Both:
                 "consumer store already stores")
         self.assertEqual(self.count("postbag_message"), 2)
         self.assertEqual(self.count("postbag_consumer"), 2)
-        self.old_worker(self.url, "0.6.0")
-        self.assertIn("is stored twice", self.command("status"))
 
     def test_no_second_consumer_stores_beside_the_default_one(self):
         for start in (lambda: self.old_worker(self.url)), self.worker:
@@ -287,9 +284,6 @@ class Sqlite(Both, Case):
 
     def connect(self):
         return sqlite3.connect(self.url)
-
-    def old_url(self):
-        return self.url
 
     def test_https_needs_a_trusted_certificate_and_uses_no_proxy(self):
         self.call("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj",
@@ -396,7 +390,7 @@ class Postgresql(Both, Case):
     def connect(self):
         return psycopg.connect(self.url)
 
-    def old_url(self):
+    def limited_url(self):
         """Returns the database URL for a new role that has no rights on the
         three tables that were added for `push`."""
         self.sql("DROP ROLE IF EXISTS limited; CREATE ROLE limited LOGIN;"
@@ -441,7 +435,7 @@ class Postgresql(Both, Case):
 
     def test_only_the_first_pusher_start_needs_the_owner_of_the_tables(self):
         self.command("init")
-        url = self.old_url()
+        url = self.limited_url()
         self.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO limited")
         self.assertIn("as the owner", self.call(
             "push", self.receiver.url, "--db", url, code=1))

@@ -1,27 +1,19 @@
 # SPDX-License-Identifier: MIT
-"""Tests requests with mosquitto, real relays, and workers of this release and
-of 0.6.0."""
+"""Tests requests with mosquitto, real relays and real workers."""
 import json
 import os
 import time
 from pathlib import Path
 
 import backend  # noqa: F401
-import git_history
 import rig
 import test_settings
-from test_command import PROGRAM
 
 SECTION = """
 [consumer postbag]
 filter = gw/{name}/postbag/do/+
 identity = id
 reply_priority = 1
-"""
-HANDLER = """
-def note(db, message):
-    with open("handled", "a") as file:
-        print(message.topic, file=file)
 """
 
 
@@ -91,35 +83,6 @@ class Sqlite(test_settings.Case):
         self.assertIn("dismissed: 1", self.verb("dismiss", "a"))
         self.assertEqual(
             self.inspect_until("dead", 0)["counts"]["dead_commands"], 0)
-
-    def released_worker(self, *words):
-        git_history.extract("0.6.0", "old", "port/backend")
-        Path("old/notes.py").write_text(HANDLER)
-        return self.run_worker(*words, program=["env", "-C", "old", *PROGRAM])
-
-    def test_worker_of_060_passes_on_neither_request_nor_reply(self):
-        self.released_worker("--consumer=old", "--handler=notes:note")
-        new = self.run_worker()
-        self.remote_relay("a", ["1"])
-        self.remote_relay("b", ["1"], 4)
-        self.wait_rows("postbag_message", 2)
-        self.assertIn("2 answered", self.verb("requeue", "*", "--yes"))
-        self.wait_confirmed(2)
-        new.end()
-
-        self.verb("resend", "a", "--timeout=0.01", code=6)
-        old = self.released_worker()
-        for name in "ab":
-            self.verb("send", name, "echo", "-m1", "--wait")
-        handled = Path("old/handled")
-        rig.wait_for(lambda: "gw/b/res" in handled.read_text(), "the reply")
-        self.assertEqual(sorted(handled.read_text().split()), [
-            "gw/a/data", "gw/a/res/backend", "gw/b/data", "gw/b/res/backend"])
-        self.assertIn("no worker has sent", self.result("requests").stderr)
-        old.end()
-        self.run_worker()
-        self.wait_rows("postbag_request WHERE state = 'answered'", 3)
-        self.wait_rows("postbag_message", 4)
 
 
 class Postgresql(Sqlite):

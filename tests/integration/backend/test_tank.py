@@ -5,11 +5,12 @@ import contextlib
 import json
 import runpy
 import sqlite3
-import tarfile
 import tempfile
 import unittest
+from pathlib import Path
 
 import backend
+import git_history
 import rig
 from postbag_backend import Message
 from postbag_backend.cli.verbs import open_database
@@ -28,10 +29,10 @@ def init(database):
 
 
 def released_tables():
-    with tarfile.open(
-            backend.ROOT / "tests/compat/0.10.0/starter.tar.gz") as archive:
-        return archive.extractfile(
-            "boards/starter/server/tables.sql").read().decode()
+    """Returns the last script that lacked the view."""
+    with tempfile.TemporaryDirectory() as folder:
+        git_history.extract("0.10.0", folder, "boards/starter/server")
+        return Path(folder, "tables.sql").read_text("utf-8")
 
 
 def result(gateway="gw1", **changes):

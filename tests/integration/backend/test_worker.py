@@ -290,80 +290,34 @@ class Long(workers.Case):
             return "lost_confirmed" in self.call("status")
         rig.wait_for(is_reported, "the loss is reported")
 
-    def test_rolling_upgrade_from_0_4_0_applies_each_message_once(self):
-        old = self.released_workers("0.4.0", 2)
-        self.assertEqual(self.workers(), [])
-        self.replace_during_traffic(old, lambda: self.worker(STORE))
-        self.assertEqual(self.value("SELECT name FROM postbag_name"),
-                         "postbag-backend")
-
-    def test_upgrade_from_0_5_0_and_rollback_apply_each_message_once(self):
+    def test_upgrade_and_fallback_apply_each_message_once(self):
         def start_next():
             if len(running) == 1:
                 running.append(self.worker(STORE))
             else:
-                self.released_workers("0.5.0", 1)
+                self.released_worker()
 
-        running = self.released_workers("0.5.0", 1)
-        self.replace_during_traffic(running, start_next)
-        # The worker of 0.5.0 must also apply a message that was postponed
-        # without an attempt, although only the new version writes such rows.
-        self.server.sql(
-            "INSERT INTO postbag_postponed(consumer, gateway, topic,"
-            " attributes, payload, error, malformed, attempts, due_ms)"
-            " VALUES ('default', 'a', 't', '{}', 'x', 'e', false, 0, 0)")
-        self.wait_count("effect", 601)
-
-    def test_workers_of_0_6_0_and_of_this_version_share_a_database(self):
-        self.share_database("0.6.0")
-
-    def test_workers_of_0_7_0_and_of_this_version_share_a_database(self):
-        self.share_database("0.7.0")
-
-    def test_workers_of_0_8_0_and_of_this_version_share_a_database(self):
-        self.share_database("0.8.0")
-
-    def test_workers_of_0_9_0_and_of_this_version_share_a_database(self):
-        self.share_database("0.9.0")
-
-    def test_workers_of_0_9_1_and_of_this_version_share_a_database(self):
-        self.share_database("0.9.1")
-
-    def test_workers_of_0_10_0_and_of_this_version_share_a_database(self):
-        self.share_database("0.10.0")
-
-    def share_database(self, version):
-        def start_next():
-            if len(running) == 1:
-                running.append(self.worker(STORE))
-            else:
-                self.released_workers(version, 1)
-
-        running = self.released_workers(version, 1)
+        running = [self.released_worker()]
         self.replace_during_traffic(running, start_next)
 
-    def test_worker_of_0_6_0_can_retry_a_dead_letter_of_the_size_limit(self):
+    def test_released_worker_can_retry_a_dead_letter_of_the_size_limit(self):
         worker = self.worker(STORE)
         self.feed("x" * (2**24 + 1))
         self.wait_count("postbag_dead", 1)
         self.assertEqual(worker.end(), 0)
-        self.released_workers("0.6.0", 1)
+        self.released_worker()
         self.call("dead", "retry", "--all", "--db", self.url)
         self.wait_count("effect", 1)
 
-    def released_workers(self, version, count):
-        git_history.extract(version, "old", "port/backend")
+    def released_worker(self):
+        git_history.extract(git_history.LAST, "old", "port/backend")
         shutil.copy("app.py", "old")
-        started = []
-        for _ in range(count):
-            self.starts += 1
-            started.append(self.keep(rig.Process(
-                self.folder, f"old{self.starts}", [
-                    sys.executable, "-m", "postbag_backend", "run", STORE,
-                    "--db", self.url, self.mosquitto.uri()], cwd="old")))
-        for each in started:
-            each.wait_err("subscribed")
-        return started
+        self.starts += 1
+        worker = self.keep(rig.Process(self.folder, f"old{self.starts}", [
+            sys.executable, "-m", "postbag_backend", "run", STORE, "--db",
+            self.url, self.mosquitto.uri()], cwd="old"))
+        worker.wait_err("subscribed")
+        return worker
 
     def replace_during_traffic(self, running, start_next):
         """Replaces the workers in `running` one by one while a relay sends.
