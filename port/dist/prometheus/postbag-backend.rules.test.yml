@@ -138,11 +138,11 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: 'postbag_backend_oldest_command_age_seconds{job="bad",instance="a"}'
+      - series: 'postbag_backend_oldest_online_command_age_seconds{job="bad",instance="a"}'
         values: 1000+60x60
-      - series: 'postbag_backend_oldest_command_age_seconds{job="bad",instance="b"}'
+      - series: 'postbag_backend_oldest_online_command_age_seconds{job="bad",instance="b"}'
         values: 1000+60x60
-      - series: 'postbag_backend_oldest_command_age_seconds{job="good",instance="a"}'
+      - series: 'postbag_backend_oldest_online_command_age_seconds{job="good",instance="a"}'
         values: 0+50x60
     alert_rule_test:
       - eval_time: 60m

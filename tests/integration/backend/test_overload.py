@@ -148,8 +148,6 @@ class Rules(Tables):
         self.assertEqual(self.shown(), {True})
         self.report(False)
         self.assertEqual(self.shown(), {False})
-        self.sql("DROP TABLE postbag_behind")  # as before an upgrade
-        self.assertEqual(self.shown(), {False})
 
     def test_overloads_pauses_are_reported_but_withhold_no_answer(self):
         self.colleague.pauses_end = time.monotonic() + 600
@@ -162,9 +160,6 @@ class Rules(Tables):
         for expected in True, False:
             self.sql("UPDATE postbag_pacing SET until_ms = until_ms - 301000")
             self.assertEqual(self.shown(), {expected})
-        self.report(True, True)
-        self.sql("DROP TABLE postbag_pacing")  # as with release 0.8.0
-        self.assertEqual(self.shown(), {True})
 
     def test_statements_do_not_grow_with_a_groups_reports_and_wills(self):
         def statements(names):

@@ -65,7 +65,7 @@ def add(db: Database, queue: Queue, gateway: str, given_id: str,
             raise Error(f"an id for the fleet has 1 to {MAX_FLEET_ID}"
                         " characters")
         rows = Selection(queue).with_id(given_id)
-        # Release 0.7.0 has ended these ids in the gateway's number.
+        # Ids that 0.7.0 has stored end in the gateway's number instead.
         served = {name for name, in rows.read(db, "gateway")}
         source = f"SELECT value->>0, value->>1{marks} FROM {{rows}} WHERE true"
         given = (*values.values(), json_array(

@@ -8,8 +8,7 @@ from . import control, settings_document
 
 SUBTOPIC = "postbag/do/"
 KEY = "postbag.request"
-# A worker of 0.6.0 passes no reply to a handler if the id begins like that of
-# a settings command.
+# Stored requests and their replies have this prefix, so it cannot change.
 ID_PREFIX = settings_document.ID_PREFIX + "do-"
 MAX_TIME_MS = 253402300799000  # the end of the year 9999
 # For each request, the count in its reply and what that means.

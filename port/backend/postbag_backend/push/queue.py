@@ -28,7 +28,7 @@ PAYLOAD, ATTRIBUTES = "CAST(payload AS {bytes})", "CAST(attributes AS text)"
 IS_NEW = "coalesce(failures = 0, false)"  # not postponed
 OF_GATEWAY = "coalesce(gateway = ?, false)"
 COPIED = "received_ms, gateway, topic, attributes, payload"
-# A trigger also sees the rows of older workers, in whatever order they commit.
+# A trigger sees the rows of all workers, in whatever order they commit.
 SQLITE_TRIGGER = ("DROP TRIGGER IF EXISTS postbag_push_copy", f"""
     CREATE TRIGGER postbag_push_copy AFTER INSERT ON postbag_message BEGIN
       INSERT INTO postbag_push({COPIED})

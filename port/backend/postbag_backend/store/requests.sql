@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 -- Requests to Postbag itself on a gateway. The columns are as in
--- postbag_command, from which an older worker would send them to the firmware.
+-- postbag_command.
 CREATE TABLE postbag_request(
   number {serial},
   id text NOT NULL UNIQUE,
