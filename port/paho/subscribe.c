@@ -154,8 +154,8 @@ unsigned postbag__paho_replay_hints(
      * for that subscription.  The subscription is an earlier one if that number
      * differs from t->round, or if this connection has not begun a round yet.
      *
-     * begin_round never chooses 0.  So an identifier with round 0 comes from an
-     * older release or from the broker itself, and is not flagged. */
+     * begin_round never chooses 0.  So an identifier with round 0 comes from
+     * another program or from the broker itself, and is not flagged. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;

@@ -6,7 +6,7 @@
  * then keeps the rows, and the relay cannot save what it remembers.  It acquires
  * the lease again and continues as after a restart: it asks about the unconfirmed
  * rows, and sends those that the back end lacks.  No other state is stored, so a
- * resend survives a crash, and an older release finishes it.
+ * resend survives a crash.
  */
 #ifndef POSTBAG_SRC_RESEND_STORE_H
 #define POSTBAG_SRC_RESEND_STORE_H

@@ -152,8 +152,8 @@ struct spare {
      * The reason is that the trigger in sql_guard.h admits rows even when no relay
      * runs, and those rows need a checkpoint.  Any program's checkpoint can use
      * space in the database file.  Space in the spare file is usable only after
-     * Postbag has shrunk that file.  That may never happen: after a crash, the
-     * user may go back to release 0.3.0, which cannot shrink the file. */
+     * Postbag has shrunk that file.  After a crash, that does not happen until a
+     * relay starts again. */
     int has_no_share;
     /* Set when an operator starts a purge.  If the database has filled the disk,
      * the spare file is then freed all at once instead of in parts. */

@@ -38,8 +38,7 @@
     NUMBER(bulk_bytes_rate) \
     NUMBER(pace_all)
 
-/* In the state file, these values come after the counters of stats.h.  Older relays
- * omit some of them. */
+/* In the state file, these values come after the counters of stats.h. */
 #define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
     TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
     /* The database is meant to be in RAM: it is under /tmp, /run or /dev/shm. */ \

@@ -12,9 +12,9 @@
  * In the first two places, one column has the payload, and the column `reply` has the
  * message's other fields as JSON.
  *
- * A kept reply cannot wait in its command's row, because an older Postbag version
- * would purge that row once the command is done.  The table inbox_reply is created
- * on first use, by this module or by boards/host/examples/replies.sql.
+ * A kept reply cannot wait in its command's row, because that row may be purged
+ * once the command is done.  The table inbox_reply is created on first use, by this
+ * module or by boards/host/examples/replies.sql.
  *
  * Functions that write do so in the caller's transaction.
  */

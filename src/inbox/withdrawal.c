@@ -14,7 +14,8 @@
 enum { MOST_ARRIVALS = 10000 };
 
 #define GIVEN(name) "json_extract(?1, '$." name "')"
-/* The column `error` would prove nothing, since a handler can set it. */
+/* The column `error` would prove nothing, since a handler can set it.  Release 0.11.0
+ * has stored such a row for each consumer too. */
 #define IS_WITHDRAWN "(content_hash IS zeroblob(32))"
 
 /* The moment that a mark names. */
@@ -73,29 +74,9 @@ static int check_whole(
     /* clang-format on */
 }
 
-/* The row is done, so it raises no warning and cannot be requeued. */
-static int add_row(struct db *db, const struct withdrawal *w, const char *name)
-{
-    /* clang-format off */
-    return SQL_RUN(db,
-        "INSERT INTO main.inbox(consumer, source, id, topic, state, error,"
-        " content_hash, received_ms, processed_ms, boot, mono_ms, result, reply)"
-        " VALUES (?3, ?2, " GIVEN("id") ", " GIVEN("topic") ", 'done',"
-        " '" INBOX_WITHDRAWN "', zeroblob(32), ?4, ?4, ?5, ?6,"
-        " iif(?3 = '" REQUEST_CONSUMER "', '', NULL),"
-        " iif(?3 = '" REQUEST_CONSUMER "',"
-        "  json_object('headers', '{\"status\":\"expired\"}'), NULL))"
-        " ON CONFLICT DO NOTHING",
-        SQL_TEXT(w->json), SQL_TEXT(w->source), SQL_TEXT(name),
-        SQL_INT(w->now.wall_ms), SQL_BLOB(w->now.boot, sizeof(w->now.boot)),
-        SQL_INT(w->now.mono_ms));
-    /* clang-format on */
-}
-
-/* Adds a row for each consumer that could have taken the command.  After a fallback,
- * an earlier release takes a late copy for a conflict with that row, and does not run
- * it.  *runs_out is the number of runs that had such a consumer. */
-static int add_consumers(struct db *db, const struct withdrawal *w,
+/* Tests that each consumer that could have taken the command keeps its id.  *runs_out
+ * is the number of runs that had such a consumer. */
+static int check_consumers(struct db *db, const struct withdrawal *w,
     const struct since *since, int64_t *runs_out)
 {
     struct stmt s;
@@ -103,20 +84,19 @@ static int add_consumers(struct db *db, const struct withdrawal *w,
     int verdict = WITHDRAWAL_DONE;
     /* clang-format off */
     int found = SQL_SELECT(db, &s,
-        "SELECT consumer, filter, " GIVEN("topic") ", keeps_ids, epoch"
+        "SELECT filter, " GIVEN("topic") ", keeps_ids, epoch"
         " FROM main.inbox_run WHERE dest = ?2 AND epoch >= ?3 ORDER BY epoch",
         SQL_TEXT(w->json), SQL_TEXT(w->dest), SQL_INT(since->epoch));
     /* clang-format on */
 
     for (; found == 1 && verdict == WITHDRAWAL_DONE; found = postbag__row(&s)) {
         if (!postbag__filter_matches(
-                postbag__col_string(&s, 1), postbag__col_string(&s, 2)))
+                postbag__col_string(&s, 0), postbag__col_string(&s, 1)))
             continue;
-        *runs_out += postbag__col_i64(&s, 4) != epoch;
-        epoch = postbag__col_i64(&s, 4);
-        verdict = postbag__col_i64(&s, 3)
-                      ? add_row(db, w, postbag__col_string(&s, 0))
-                      : WITHDRAWAL_UNCERTAIN;
+        *runs_out += postbag__col_i64(&s, 3) != epoch;
+        epoch = postbag__col_i64(&s, 3);
+        if (!postbag__col_i64(&s, 2))
+            verdict = WITHDRAWAL_UNCERTAIN;
     }
     postbag__finish(&s);
     return found < 0 ? found : verdict;
@@ -140,6 +120,23 @@ static int check_ids(struct db *db, const struct withdrawal *w,
     /* clang-format on */
 }
 
+/* Adds the row that the receiver looks for.  The row is done, so it raises no warning
+ * and cannot be requeued. */
+static int add_row(struct db *db, const struct withdrawal *w)
+{
+    /* clang-format off */
+    return SQL_RUN(db,
+        "INSERT INTO main.inbox(consumer, source, id, topic, state, error,"
+        " content_hash, received_ms, processed_ms, boot, mono_ms, result, reply)"
+        " VALUES ('" REQUEST_CONSUMER "', ?2, " GIVEN("id") ", " GIVEN("topic") ","
+        " 'done', '" INBOX_WITHDRAWN "', zeroblob(32), ?3, ?3, ?4, ?5, '',"
+        " json_object('headers', '{\"status\":\"expired\"}'))"
+        " ON CONFLICT DO NOTHING",
+        SQL_TEXT(w->json), SQL_TEXT(w->source), SQL_INT(w->now.wall_ms),
+        SQL_BLOB(w->now.boot, sizeof(w->now.boot)), SQL_INT(w->now.mono_ms));
+    /* clang-format on */
+}
+
 int postbag__withdraw(struct db *db, const struct withdrawal *w)
 {
     struct since since = {0};
@@ -155,12 +152,11 @@ int postbag__withdraw(struct db *db, const struct withdrawal *w)
     if (verdict == WITHDRAWAL_DONE)
         verdict = check_whole(db, w, &since);
     if (verdict == WITHDRAWAL_DONE)
-        verdict = add_consumers(db, w, &since, &runs);
+        verdict = check_consumers(db, w, &since, &runs);
     if (verdict == WITHDRAWAL_DONE)
         verdict = check_ids(db, w, &since, runs);
-    /* The receiver looks for this row.  It is the last, so it is deleted last. */
     if (verdict == WITHDRAWAL_DONE)
-        return postbag__db_end(db, add_row(db, w, REQUEST_CONSUMER));
+        return postbag__db_end(db, add_row(db, w));
     postbag__rollback(db);
     return verdict;
 }

@@ -24,8 +24,8 @@
  *    sender's id.
  * 4. No row is the command.  No consumer has its source and id, in any state.  No
  *    later row on its topic has another source, as after a loss of its properties.
- *    If the lease's epochs show a relay that recorded no run, such as an earlier
- *    release, step 3 is unproven.  There must then be no later row on the topic.
+ *    If the lease's epochs show a relay that recorded no run, as on a full
+ *    disk, step 3 is unproven.  There must then be no later row on the topic.
  * 5. It cannot run later.  One synced transaction makes these tests and stores the
  *    id as withdrawn.  The receiver refuses that id for every consumer.
  *

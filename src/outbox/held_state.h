@@ -31,8 +31,7 @@
 /* ---- parked rows: held rows whose whole topic the broker refuses ---- */
 
 /* A parked row has no real due time.  It is stored in the state 'retry', with this
- * impossible boot id in due_boot and with due_ms = 0.  Release 0.3.0 does not know
- * parked rows, and treats them as due at once. */
+ * impossible boot id in due_boot and with due_ms = 0. */
 #define HELD_PARKED "x'00000000000000000000000000000000'"
 #define HELD_IS_PARKED "due_boot = " HELD_PARKED
 /* SQL condition: due_boot is a real boot id, not HELD_PARKED.  It uses > instead

@@ -10,10 +10,9 @@
  * configuration file has its effect.  But a relay that only substitutes for the
  * service inherits the options that it does not set.
  *
- * Releases up to 0.8.0 do not update the table.  An outdated value is harmless if it
- * keeps too much.  A value below the default counts only while no such release has
- * taken the lease, which the row's epoch shows.  Other rows have no epoch, so a start
- * does not rewrite them.
+ * The row is outdated if the last relay was of a release up to 0.8.0.  That is harmless
+ * if the value keeps too much.  A value below the default counts only if the row has
+ * the last relay's epoch.  Other rows have no epoch, so a start does not rewrite them.
  */
 #ifndef POSTBAG_SRC_OUTBOX_RETENTION_H
 #define POSTBAG_SRC_OUTBOX_RETENTION_H

@@ -11,8 +11,7 @@ enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
 POSTBAG_CHECK int postbag__schema_create(struct db *db);
 
 /* Indexes that were added after release 0.3.0.  They are optional: queries are only
- * slower without them.  They stay up to date even if an older release writes to the
- * database. */
+ * slower without them. */
 #define POSTBAG__ADDED_INDEXES \
     "'outbox_alike', 'outbox_held_alike', 'inbox_retry'"
 enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
@@ -20,7 +19,7 @@ enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
 POSTBAG_CHECK int postbag__schema_add_indexes(struct db *db);
 
 /* Returns 1 if the table outbox_discard exists.  It is created the first time that
- * the messages of a topic are discarded.  Release 0.4.0 ignores the table. */
+ * the messages of a topic are discarded. */
 int postbag__has_discards(struct db *db);
 /* Creates outbox_discard, unless it exists. */
 POSTBAG_CHECK int postbag__schema_add_discards(struct db *db);

@@ -25,13 +25,12 @@ static const char add[] =
     " PRIMARY KEY(dest, seq)"
     ") STRICT;"
 
-    /* The purge of an older release knows nothing of receipts.  This trigger keeps
-     * it from deleting unconfirmed rows.  The trigger skips the DELETE silently,
-     * because an error would make the old purge retry at every step.
+    /* This trigger silently skips the DELETE of an unconfirmed row, and records the
+     * highest skipped seq in the column purge_upto.  postbag__receipt_save deletes
+     * the skipped rows once they are confirmed.
      *
-     * The old purge never comes back to a skipped row.  So the trigger records the
-     * highest skipped seq in the column purge_upto, and postbag__receipt_save
-     * deletes the skipped rows once they are confirmed. */
+     * Our own purge spares such rows.  But release 0.11.0 verifies this trigger and
+     * the two for a relay without receipts below, and drops them by name. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="

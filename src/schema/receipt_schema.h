@@ -30,9 +30,7 @@
 
 /*
  * SQL condition: a newer message has replaced this row of outbox_owed by
- * coalescing.  Such a row has -1 in the column `retain`.  The -1 is harmless to
- * release 0.2.0, which ignores the column and always resends owed rows without
- * RETAIN.
+ * coalescing.  Such a row has -1 in the column `retain`.
  */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */

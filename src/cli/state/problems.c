@@ -68,8 +68,8 @@ int64_t problem_unconfirmed_ms(const struct report *r)
     int64_t asked_ms = r->live.asked_ms;
     int64_t now_ms = when_boot_ms();
 
-    if (!report_link_is_known(r) || asked_ms == LIVE_ASKED_UNKNOWN)
-        return r->unconfirmed_due_ms;
+    if (!report_link_is_known(r))
+        return r->status.unconfirmed_age_ms;
     if (asked_ms == 0 || asked_ms > now_ms || r->status.unconfirmed == 0)
         return 0;
     return now_ms - asked_ms;

@@ -31,8 +31,8 @@ int problem_is_active(const struct problem *p, const struct report *r);
 const char *problem_text(const struct problem *p, const struct report *r,
     char text[PROBLEM_TEXT_BYTES]);
 /* Return the longest time that a message has waited for its receipt.  The wait
- * starts when the relay first asks the back end about the message.  If the state
- * file does not say when that was, return r->unconfirmed_due_ms instead. */
+ * starts when the relay first asks the back end about the message.  Without a state
+ * file, return the age of the oldest unconfirmed message instead. */
 int64_t problem_unconfirmed_ms(const struct report *r);
 
 #endif

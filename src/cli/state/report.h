@@ -39,8 +39,6 @@ struct report {
     /* How long the oldest message has been due for sending.  A bulk message is not
      * due while it waits because of the option bulk_hours or batch_wait_ms. */
     int64_t due_age_ms;
-    /* Like due_age_ms, for the oldest unconfirmed message. */
-    int64_t unconfirmed_due_ms;
     /* The counts of lost messages that the database has recorded. */
     struct postbag_stats losses;
     struct live live;

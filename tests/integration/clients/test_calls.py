@@ -63,11 +63,9 @@ class Config:
         self.assertIn("no.ini", done.stderr)
         self.assertEqual(self.read("no.ini"), done.stderr.strip())
 
-    def test_read_config_reports_a_missing_old_or_broken_postbag_command(self):
+    def test_read_config_reports_a_missing_or_broken_postbag_command(self):
         self.assertIn("not in PATH", self.read("a.ini", folder=self.folder))
         for script, error in (
-                ("""echo 'postbag: unknown command "config"; see postbag"""
-                 " --help' >&2; exit 2", "too old"),  # as release 0.5.0 does
                 ("kill -9 $$", "has failed"), ("echo", "not understood"),
                 ("echo {}", "not understood")):
             self.assertIn(error, self.read("a.ini", folder=self.mock(script)))

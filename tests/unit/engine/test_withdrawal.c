@@ -44,8 +44,7 @@ static void stop_relay(struct engine_fixture *d)
     d->c.transport = &d->out->base;
 }
 
-/* Opens a relay with one consumer of commands.  Without requests, it records no run,
- * like an earlier release. */
+/* Opens a relay with one consumer of commands.  Without requests, it records no run. */
 static void open_as(struct engine_fixture *d, const char *name,
     const char *filter, int has_requests)
 {
@@ -200,12 +199,29 @@ CASE(test_late_copy_of_a_withdrawn_command_is_answered_and_does_not_run)
             " json_extract(headers, '$.causationid') FROM outbox"),
         "res|expired|x");
     assert_string_equal(inbox(d, "consumer, id, state, ifnull(error, '')"),
-        "a|other|done| a|x|done|withdrawn postbag|x|done|withdrawn");
+        "a|other|done| postbag|x|done|withdrawn");
     arrive_from(d, "another sender", "x");
     assert_int_equal(d->handled, 2);
     step_ms(d, 5000);
     assert_int_equal(times_logged("answered"), 0);
     assert_int_equal(times_logged("without a reply"), 0);
+}
+
+CASE(test_rows_that_release_0_11_0_has_stored_for_consumers_are_no_arrival)
+{
+    start_and_mark(d);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    sql_run(d->t.app,
+        "INSERT INTO inbox(consumer, source, id, topic, state, error, "
+        "content_hash,"
+        " received_ms, processed_ms, boot, mono_ms) SELECT 'a', source, id, "
+        "topic,"
+        " state, error, content_hash, received_ms, processed_ms, boot, mono_ms"
+        " FROM inbox");
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+    assert_string_equal(withdraw(d, "y"), WITHDRAWN);
+    arrive(d, "x");
+    assert_int_equal(d->handled, 0);
 }
 
 CASE(test_withdrawal_holds_for_a_later_consumer_with_another_identity)

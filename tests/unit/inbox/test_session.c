@@ -17,12 +17,12 @@ static int deliver_inbound(struct engine_fixture *d)
 }
 
 /*
- * In release 0.1.0, `cork` is the last member of `struct postbag_transport_ops`.
+ * This transport's table ends with `cork`, as its struct_size says.
  * The test fills the later members with 0xff, so the engine would crash if it
  * called one.
  */
 CASE_OF(set_up, tear_down, struct engine_fixture *d,
-    test_commands_arrive_through_a_transport_built_for_release_0_1_0)
+    test_commands_arrive_through_a_transport_with_a_short_table)
 {
     static struct postbag_transport_ops old;
     const size_t size =
