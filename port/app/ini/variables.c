@@ -75,14 +75,16 @@ static const struct variable *resolve(
 static int set_value(
     struct variables *v, struct variable *to, const char *text, size_t len)
 {
-    size_t start = text_prefix(text, len, "\xEF\xBB\xBF");
+    size_t start = text_blanks(text, len);
 
-    start += text_blanks(text + start, len - start);
     while (len > start && strchr(" \t\r\n", text[len - 1]) != NULL)
         len--;
     len -= start;
     if (len == 0)
         return object(v, "variable %s is empty", to->name);
+    const char *objection = text_objection(text + start, len);
+    if (objection != NULL)
+        return object(v, "variable %s: its file %s", to->name, objection);
     if (len > VARIABLE_VALUE_MAX)
         return object(v, "variable %s has more than %d bytes", to->name,
             VARIABLE_VALUE_MAX);

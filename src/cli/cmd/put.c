@@ -194,10 +194,9 @@ enum { SLOW_COMMIT_US = 5000, PAUSE_FACTOR = 3, LONGEST_PAUSE_MS = 2000 };
 
 struct import {
     struct postbag_admin *admin;
-    const struct source *source;
     int code;
-    unsigned char input[READ_BYTES];
-    ssize_t at, len; /* len is 0 after the end of the input */
+    struct text_file file;
+    char input[READ_BYTES];
     /* The ids of the lines in the open transaction. */
     struct postbag_id ids[MOST_LINES];
     int count;
@@ -230,7 +229,7 @@ static void commit_lines(struct import *i)
 
     i->is_slow = now_us - asked_us > SLOW_COMMIT_US;
     /* A line that has arrived alone is no bulk import, and its sender may wait for it. */
-    if (i->is_slow && (count > 1 || i->len == READ_BYTES))
+    if (i->is_slow && (count > 1 || i->file.filled == READ_BYTES))
         i->resume_ms = now_us / 1000 + lesser(pause_ms, LONGEST_PAUSE_MS);
     for (int n = 0; n < count; n++)
         (void)puts(AS_ID(&i->ids[n]));
@@ -239,22 +238,13 @@ static void commit_lines(struct import *i)
     progress_set(i->queued += count, 0);
 }
 
-/* Return the next byte of the input, or EOF.  A read from a pipe may take hours, so
- * commit before each read. */
-static int next_byte(void *ctx)
+/* A read from a pipe may take hours, so commit before each read. */
+static int commit_before_read(void *ctx)
 {
     struct import *i = ctx;
 
-    if (i->at == i->len && i->len > 0) {
-        commit_lines(i);
-        if (i->code != CLI_OK)
-            return EOF;
-        i->at = 0;
-        i->len = read(fileno(i->source->from), i->input, sizeof(i->input));
-        if (i->len < 0)
-            i->code = cli_errno(CLI_ERROR, i->source->name);
-    }
-    return i->at < i->len ? i->input[i->at++] : EOF;
+    commit_lines(i);
+    return i->code == CLI_OK;
 }
 
 /* Return how many lines the open transaction may take.  While the outbox fills up, an
@@ -297,22 +287,27 @@ static int put_lines(
     if (isatty(fileno(s->from)) || isatty(STDOUT_FILENO))
         progress_end();
 
-    struct import i = {.admin = a, .source = s, .at = 1, .len = 1};
-    struct text_file f = {.from = s->from,
-        .line = payload_buffer,
-        .size = bytes_to_keep(a) + BOM_BYTES,
-        .get_byte = next_byte,
-        .ctx = &i};
+    struct import i = {.admin = a};
+    struct text_file *f = &i.file;
     enum text_result result = TEXT_END;
 
+    *f = (struct text_file){.fd = fileno(s->from),
+        .input = i.input,
+        .input_size = sizeof(i.input),
+        .line = payload_buffer,
+        .size = bytes_to_keep(a) + BOM_BYTES,
+        .may_read = commit_before_read,
+        .ctx = &i};
     (void)signal(SIGPIPE, SIG_IGN);
-    while (i.code == CLI_OK && (result = text_file_next(&f)) == TEXT_LINE) {
-        m->payload = f.line;
-        m->payload_len = f.len;
-        m->is_text = postbag_is_mqtt_text(f.line, f.len) != 0;
-        if (i.code == CLI_OK && put_line(&i, m, f.number) != POSTBAG_OK)
+    while (i.code == CLI_OK && (result = text_file_next(f)) == TEXT_LINE) {
+        m->payload = f->line;
+        m->payload_len = f->len;
+        m->is_text = postbag_is_mqtt_text(f->line, f->len) != 0;
+        if (i.code == CLI_OK && put_line(&i, m, f->number) != POSTBAG_OK)
             break;
     }
+    if (result == TEXT_FAILED)
+        i.code = cli_errno(CLI_ERROR, s->name);
     if (i.code == CLI_OK) /* the lines before a refused one stay queued */
         commit_lines(&i);
     if (i.code == CLI_OK && result == TEXT_LINE)
@@ -320,11 +315,11 @@ static int put_lines(
     else if (i.code == CLI_OK && result == TEXT_LONG_LINE)
         i.code = refuse_size();
     else if (i.code == CLI_OK && result == TEXT_REFUSED)
-        i.code = cli_error(CLI_ERROR, "%s: %s", s->name, f.objection);
+        i.code = cli_error(CLI_ERROR, "%s: %s", s->name, f->objection);
     if (i.code != CLI_OK && result != TEXT_REFUSED)
         (void)cli_error(i.code,
             "stopped at line %lld; earlier lines are queued",
-            i.first_open != 0 ? i.first_open : f.number);
+            i.first_open != 0 ? i.first_open : f->number);
     progress_total(i.queued, "queued");
     return i.code;
 }

@@ -2,6 +2,8 @@
 /* Tests where the Paho transport gets its user name and password: from options,
    from a file or from a callback. */
 
+#include <stdio.h>
+
 #include "paho_rig.h"
 #include "tls_rig.h"
 #include "unit.h"
@@ -54,8 +56,11 @@ CASE(test_malformed_password_file_is_reported)
     tls_refused(rig, "password_file: ", "secret: is empty", NULL);
     broker_write(rig->broker, "secret", "\n");
     tls_refused(rig, "password_file: ", "secret: is not one line", NULL);
-    broker_write(rig->broker, "secret", "\xFF\xFEo");
-    tls_refused(rig, "password_file: ", "secret: is UTF-16", NULL);
+    FILE *wide = fopen(rig->config.password_file, "wb");
+    assert_non_null(wide);
+    assert_int_equal(fwrite("\xFF\xFEo\0", 1, 4, wide), 4);
+    assert_int_equal(fclose(wide), 0);
+    tls_refused(rig, "password_file: ", "save it as UTF-8", NULL);
     broker_write(rig->broker, "secret", "open\nsesame\n");
     tls_refused(rig, "password_file: ", "secret: is not one line", NULL);
     broker_write(rig->broker, "secret", "open\rsesame\r");

@@ -71,7 +71,7 @@ class Config(CliTest):
                      "[postbag]\ndb = /" + "x" * 200000 + "\n")
         self.refuses(":2: expected [section] or key = value",
                      "[postbag]\nwindow\n")
-        self.refuses(":9002: not a text file: the line contains a zero byte",
+        self.refuses(":9002: the line contains a zero byte; save the file as",
                      "#\n" * 9000 + "[postbag]\nwindow = 32\0 0\n")
 
     def test_config_topic_lines_beyond_the_limit_are_refused(self):

@@ -64,10 +64,19 @@ class Configuration(Case):
             self.fails(":4: " + cause, f"{self.head}{line}\n{MQTT}")
 
     def test_config_file_is_refused_if_it_is_utf16_or_binary_or_huge(self):
-        self.fails(": is UTF-16", (self.head + MQTT).encode("utf-16"))
+        for encoding in ("utf-16", "utf-16-le", "utf-16-be", "utf-32"):
+            self.fails(": is no text file in UTF-8; save it as UTF-8",
+                       f"\r\n{self.head}{MQTT}".encode(encoding))
+        name = self.file("name", "gw1".encode("utf-16"))
+        self.fails(":2: variable v: its file is no text file in UTF-8; save",
+                   f"[variables]\nv = file:{name}\n{self.head}{MQTT}")
         self.fails(": is too large", "# comment\n" * 200000)
         self.refused(USAGE, "is no text file", "relay", "-c", self.db)
         self.refused(USAGE, "is no text file", "relay", "-c", "/dev/zero")
+
+    def test_config_file_may_have_a_comment_in_another_encoding(self):
+        result = self.check(f"# Tür\n{self.head}{MQTT}".encode("latin-1"))
+        self.assertEqual(result.returncode, OK, result.err)
 
     def test_odd_looking_credentials_are_read_as_written_with_a_warning(self):
         for key in ("client_id", "username", "password", "will_payload"):
@@ -159,7 +168,7 @@ class Running(Case):
                  "our own certificate must be the first in cert_file"),
                 (f"ca_path = {self.folder}", "ca_path, run openssl rehash"),
                 ("ca_file = " + self.file("wide.pem", own.encode("utf-16")),
-                 "is UTF-16")):
+                 "save it as UTF-8, in PEM form")):
             relay = Relay(self.file("c.ini", (
                 f"{self.head}[mqtt]\nuri = ssl://127.0.0.1:{port}\n{lines}")),
                 self.path("log"))

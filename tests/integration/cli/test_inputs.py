@@ -27,7 +27,6 @@ class Inputs(CliTest):
 
     def test_lines_flag_accepts_any_line_ending_and_a_byte_order_mark(self):
         for data in (b"a\rb\r c\r", b"a\r\nb\r\n c\r\n\r\n \n", b"a\nb\r c",
-                     b"a\r\nb\r\n c\r\n\x1a",
                      BOM + b"a\n" + BOM + b"b\n c\n\xc2\xa0\n"):
             before = len(self.payloads())
             self.ok("put", self.db, "t", "--lines", stdin=data)
@@ -41,12 +40,13 @@ class Inputs(CliTest):
 
     def test_lines_that_are_not_utf8_text_are_refused(self):
         put = ("put", self.db, "t", "--lines")
+        cause = "is no text file in UTF-8; save it as UTF-8"
         for encoding in ("utf-16", "utf-16-le", "utf-16-be", "utf-32"):
-            data = "open\r\nshut\r\n".encode(encoding)
-            cause = f"is {encoding[:6].upper()}, save it as UTF-8"
-            self.refused(ERROR, cause, *put, stdin=data)
-            self.refused(ERROR, cause, *put, "-f", self.file(data))
-        self.refused(ERROR, "is no text file", *put, "-f",
+            for first in ("open", "", "\u4e0a"):
+                data = f"{first}\r\nshut\r\n".encode(encoding)
+                self.refused(ERROR, cause, *put, stdin=data)
+                self.refused(ERROR, cause, *put, "-f", self.file(data))
+        self.refused(ERROR, cause, *put, "-f",
                      self.file(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"))
         self.assertEqual(self.payloads(), [])
 

@@ -169,6 +169,22 @@ class Factory(Case):
         self.index.write_text(tidy[:-20])
         self.assertIn("damaged line", self.authority("init", code=1))
 
+    def test_file_in_utf16_gets_the_advice_to_save_it_as_utf8(self):
+        self.issue("a", "b")
+        self.request()
+        self.authority("revoke", "a")
+        for file, words in ((self.etc / "own.csr", ("sign", "c", "own.csr")),
+                            (self.index, ("revoke", "b"))):
+            file.write_text(file.read_text(), "utf-16")
+            self.assertIn("save it as UTF-8", self.authority(*words, code=1))
+        self.assertEqual(self.revoked(), 1)
+
+    def test_list_of_names_in_utf16_revokes_nothing(self):
+        """The shell has dropped its zero bytes."""
+        self.issue("a")
+        self.assertIn("as UTF-8",
+                      self.authority("revoke", b"\xff\xfea\r", code=1))
+
     def test_init_applies_a_newer_file_of_revocations(self):
         self.issue("a")
         self.shell("cp mosquitto/crl.pem .")
