@@ -406,13 +406,16 @@ class Long(Case):
     def test_wrong_arguments_get_an_error_that_names_the_cause(self):
         url = self.broker().uri()
         Path("wide").write_text("secret", encoding="utf-16")
+        Path("bare").write_text("secret", encoding="utf-16-le")
         Path("long").write_text("x" * 65536)
         Path("lines").write_text("one\ntwo\n")
         Path("empty").write_text("")
         login = "run", url, "--username=u", "--password-file"
         for cause, *words in (
                 ("one line", *login, "lines"), ("one line", *login, "empty"),
-                ("UTF-16", *login, "wide"), ("65535 bytes", *login, "long"),
+                ("save it as UTF-8", *login, "wide"),
+                ("save it as UTF-8", *login, "bare"),
+                ("65535 bytes", *login, "long"),
                 ("backend.db does not exist", "status"),
                 ("need --handler", "run", url, "--consumer=a", "--observe"),
                 ("not a database", "run", url, "--db=app.py"),

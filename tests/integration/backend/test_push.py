@@ -222,6 +222,12 @@ class Requests(unittest.TestCase):
                               b"  B:c\r\n\xc2\xa0\r\n")
         self.assertEqual(headers.read(self.file), {"X-Key": "a: #b", "B": "c"})
 
+    def test_headers_file_in_a_wide_encoding_must_be_saved_as_utf8(self):
+        for encoding in "utf-16", "utf-16-le", "utf-32-be":
+            self.file.write_text("A: secret\n", encoding)
+            with self.assertRaisesRegex(Error, "save it as UTF-8"):
+                headers.read(self.file)
+
     def test_error_for_a_bad_headers_file_or_url_shows_no_secret(self):
         for content in (b"secret", b"Bearer secret: x", b"A:\nsecret", b"",
                         b"A: secret\0", "A: “secret”".encode(),
