@@ -30,8 +30,9 @@ def setup(postbag, url, name, db, *flags):
     """Runs `postbag setup`, which creates `db`.  Returns its configuration."""
     with tempfile.TemporaryDirectory() as folder:
         ini = pathlib.Path(folder, "gateway.ini")
-        run(postbag, "setup", url, "--offline", *flags, "--name", name,
-            "--db", db, "--config", ini, "--owner", getpass.getuser())
+        run(postbag, "setup", url, "--offline", *(flags or ["--no-receipts"]),
+            "--name", name, "--db", db, "--config", ini,
+            "--owner", getpass.getuser())
         return parse(ini.read_text())
 
 

@@ -321,7 +321,7 @@ class SmallDisk(Case):
 class SmallPages(SmallDisk):
     def begin(self):
         subprocess.run(
-            [rig.COMMAND, "setup", rig.nowhere(), "--offline", "--name", "gw",
+            [rig.COMMAND, "setup", rig.nowhere(), *rig.offline(), "--name=gw",
              "--db", self.db_path, "--config", f"{self.folder}/setup.ini"],
             check=True, capture_output=True)
         super().begin()

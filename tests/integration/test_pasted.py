@@ -152,7 +152,7 @@ class Handlers(WithBackEnd):
     def start_example(self, name, mqtt_version="5"):
         ini = Path(self.folder, "gateway.ini")
         subprocess.run(
-            [rig.COMMAND, "setup", self.server.uri(), "--offline", "--name",
+            [rig.COMMAND, "setup", self.server.uri(), *rig.offline(), "--name",
              "gw1", "--mqtt-version", mqtt_version, "--db", self.db_path,
              "-c", ini], check=True, capture_output=True)
         ini.write_text(pages.edited(

@@ -141,6 +141,13 @@ def nowhere():
     return f"tcp://127.0.0.1:{refusing_port()}"
 
 
+def offline(*flags):
+    """Returns flags for `postbag setup` with which it tests nothing.  Receipts
+    are off, unless one of `flags` turns them on."""
+    is_on = "--remote" in flags or "--receipts" in flags
+    return ["--offline", *([] if is_on else ["--no-receipts"]), *flags]
+
+
 def cpu_s(pid):
     """Returns the CPU time of a process and of the children that it has
     reaped, or 0 if the process is gone."""

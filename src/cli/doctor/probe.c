@@ -170,7 +170,7 @@ static int ask_back_end(struct probe *p, const char *ask, int *reason)
     return 0;
 }
 
-static void test_receipt(struct probe *p, int needs_back_end)
+static void test_receipt(struct probe *p)
 {
     char ask[TOPIC_BYTES];
     char answer[TOPIC_BYTES];
@@ -187,8 +187,7 @@ static void test_receipt(struct probe *p, int needs_back_end)
         steps_refuse(p->steps, STEP_RECEIPT, answer,
             "the broker lets this device write, but not read");
     else if (!is_decided)
-        steps_set(p->steps, STEP_RECEIPT,
-            needs_back_end ? MARK_FAIL : MARK_WARN,
+        steps_set(p->steps, STEP_RECEIPT, MARK_FAIL,
             "no back end %s %s; " STEPS_BACK_END_REMEDY,
             reason == REASON_NO_SUBSCRIBERS ? "subscribes to" : "answers on",
             ask);
@@ -284,7 +283,7 @@ static int test_subscription(struct probe *p)
     return has_passed;
 }
 
-void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
+void probe_steps(struct steps *s, const struct login *login)
 {
     struct probe p = {.steps = s, .config = s->config};
     struct postbag_paho_config mqtt = s->config->mqtt;
@@ -307,6 +306,6 @@ void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
         s, is_up ? NULL : p.client.error, is_up ? p.client.stall : NULL);
     if (is_up && test_publish(&p) && test_subscription(&p) &&
         is_set(p.config->engine.receipt_topic))
-        test_receipt(&p, needs_back_end);
+        test_receipt(&p);
     client_close(&p.client);
 }

@@ -24,9 +24,7 @@ struct login {
 void probe_login(const struct config *c, struct login *out);
 
 /* Runs the end-to-end steps that apply to the configuration, and records their
- * results in `s`.  It stops at the first failure.  A back end that does not
- * answer is a failure if needs_back_end is set, and otherwise a warning. */
-void probe_steps(
-    struct steps *s, const struct login *login, int needs_back_end);
+ * results in `s`.  It stops at the first failure. */
+void probe_steps(struct steps *s, const struct login *login);
 
 #endif

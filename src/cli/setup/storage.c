@@ -106,7 +106,7 @@ void storage_choose_lasting(char db[PATH_MAX])
         memcpy(db, in_srv, sizeof(in_srv));
 }
 
-int storage_has_receipts(const char *db)
+int storage_awaits_receipts(const char *db)
 {
     const struct args args = {.words = {db}};
     const struct postbag_admin_config config = cli_config(&args, 0);
@@ -119,7 +119,7 @@ int storage_has_receipts(const char *db)
         return 0;
     int err = postbag_admin_status(admin, "main", &status);
     postbag_admin_close(admin);
-    return err == POSTBAG_OK && status.receipts != 0;
+    return err == POSTBAG_OK && status.unconfirmed > 0;
 }
 
 /* ---- limits ------------------------------------------------------------- */

@@ -15,9 +15,9 @@ int storage_check(const char *path, const char *flag);
  * neither folder is persistent and writable. */
 void storage_choose_lasting(char db[PATH_MAX]);
 
-/* Returns 1 if the database exists and has receipts switched on, and otherwise
- * 0. */
-int storage_has_receipts(const char *db);
+/* Returns 1 if the database exists and has messages that wait for a receipt, and
+ * otherwise 0. */
+int storage_awaits_receipts(const char *db);
 
 /* Sets the plan's max_bytes and inbox_max_bytes from the free space on the
  * database's disk. */

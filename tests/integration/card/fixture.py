@@ -72,8 +72,8 @@ class CardCase(rig.Case):
         """Runs `setup`.  Each option replaces its line in the file, or is
         added to [postbag].  The text `more` is added at the file's end."""
         subprocess.run(
-            [rig.COMMAND, "setup", self.remote.uri(), "--offline", "--name",
-             "gw1", "--db", self.db_path, "--config", self.ini, *flags],
+            [rig.COMMAND, "setup", self.remote.uri(), *rig.offline(*flags),
+             "--name", "gw1", "--db", self.db_path, "--config", self.ini],
             check=True, capture_output=True)
         text = self.ini.read_text("utf-8")
         for name, value in {"run_dir": self.run_dir, "start_jitter_ms": 1,

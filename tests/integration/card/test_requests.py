@@ -68,8 +68,8 @@ class Short(Requests):
     def test_only_setup_remote_enables_requests_and_names_the_cost(self):
         for flags in [], ["--remote"]:
             out = subprocess.check_output(
-                [rig.COMMAND, "setup", self.remote.uri(), "--offline", "--db",
-                 self.db_path, "--config", self.ini, *flags], text=True)
+                [rig.COMMAND, "setup", self.remote.uri(), *rig.offline(*flags),
+                 "--db", self.db_path, "--config", self.ini], text=True)
             text = self.ini.read_text("utf-8")
             self.ini.unlink()
             for line in "[consumer postbag]", "keep_s = 7d", "receipt_topic":

@@ -50,8 +50,8 @@ class Bench(CliTest):
         text = self.ok("bench", self.ram, "--count", "9")
         self.assertRegex(text, "(?s)leaves out receipts.*real pauses")
         ini, db = self.path("setup.ini"), self.path("setup.db")
-        self.ok("setup", "mqtt://127.0.0.1", "--offline", "--name", "gw1",
-                "--config", ini, "--db", db)
+        self.ok("setup", "mqtt://127.0.0.1", "--offline", "--no-receipts",
+                "--name", "gw1", "--config", ini, "--db", db)
         delay = re.search(r"ack_delay_ms = (\d+)s", Path(ini).read_text())[1]
         page = int.from_bytes(Path(db).read_bytes()[16:18], "big")
         self.assertIn(f"--page-size {page} --ack-delay {delay}000", text)
@@ -61,7 +61,7 @@ class Bench(CliTest):
         table = (root / "docs/benchmarks.md").read_text("utf-8")
         plain, aged = (
             re.findall(r"(\d+) \(", re.search(rf"(?m)^\|.*{row}.*", table)[0])
-            for row in ("`setup`, with", "after a week"))
+            for row in ("`setup --no-receipts`, with", "after a week"))
         text = self.ok("setup", "mqtt://127.0.0.1", "--offline", "--remote",
                        "--name", "gw1", "--config", self.path("setup.ini"),
                        "--db", self.path("setup.db"))

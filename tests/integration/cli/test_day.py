@@ -95,7 +95,8 @@ class Case(CliTest):
             yield file.parent.name, merged(with_receipts(PRODUCTION),
                                            file.read_text())
         for n, (name, *flags) in enumerate(itertools.product(
-                ("gw1", "${device}"), ("", "--receipts"), ("", "--metered"))):
+                ("gw1", "${device}"), ("--no-receipts", "--receipts"),
+                ("", "--metered"))):
             file = pathlib.Path(self.path(f"setup{n}.ini"))
             result = self.run_cli(
                 "setup", "tcp://127.0.0.1:1883", "--offline", "--name", name,
@@ -150,7 +151,8 @@ class WholeDay(Case):
     # Simulating a configuration file takes half a minute of CPU time. So only
     # these files are simulated, unless POSTBAG_PROVE=1 is set.
     IN_THE_GATE = ("port/dist/production.ini", "cellular.ini with receipts",
-                   "setup gw1 --receipts", "setup ${device} --metered")
+                   "setup gw1 --receipts",
+                   "setup ${device} --no-receipts --metered")
 
     def test_gateway_stays_ok_for_a_day_with_many_few_or_no_readings(self):
         files = dict(self.files())

@@ -85,7 +85,7 @@ class EndToEnd(RelayCase):
     def configure(self, *flags, **changes):
         """Writes a configuration with setup --offline, and then changes or
         adds these options."""
-        self.assertEqual(self.setup("--offline", *flags).returncode, OK)
+        self.assertEqual(self.setup(*rig.offline(*flags)).returncode, OK)
         changes = {"run_dir": self.run_dir, "start_jitter_ms": 1, **changes}
         with open(self.ini, encoding="utf-8") as file:
             text = re.sub(rf"(?m)^({'|'.join(changes)}) =.*", "", file.read())
@@ -126,15 +126,20 @@ class Setup(EndToEnd):
         with open(self.ini, encoding="utf-8") as file:
             self.assertLessEqual(
                 {"client_id = client", "source = /gateways/client",
-                 "receipt_topics = gw/client/#"}, set(file.read().split("\n")))
+                 "receipt_topics = gw/client/#", "keep_s = 7d",
+                 "[consumer postbag]"}, set(file.read().split("\n")))
 
-    def test_setup_warns_of_missing_receipts_if_no_back_end_runs(self):
+    def test_setup_fails_without_a_back_end_unless_receipts_are_off(self):
         self.start_broker()
-        self.assert_fails(self.setup("--receipts"), "receipt",
-                          "no back end subscribes.*start postbag-backend")
-        result = self.setup()
+        for flags in [], ["--receipts"]:
+            result = self.setup(*flags)
+            self.assert_fails(result, "receipt",
+                              "no back end subscribes.*start postbag-backend")
+            self.assertIn("add --no-receipts", result.err)
+        logged = len(self.mosquitto.err())
+        result = self.setup("--no-receipts")
         self.assertEqual(result.returncode, OK, result.err)
-        self.assertIn("[warn] receipt: no back end", result.out)
+        self.assertNotIn("/receipts/", self.mosquitto.err()[logged:])
         self.assertIn("safe only as far as the broker", result.out)
         self.assertNotIn("receipt", self.steps())
 
@@ -142,7 +147,8 @@ class Setup(EndToEnd):
         mock = rig.FakeBroker(self.folder, *settings)
         self.addCleanup(mock.clean_up)
         return self.run_cli("setup", mock.uri(), "--name", "gw1", "--db",
-                            self.db, "--config", self.ini, *flags)
+                            self.db, "--config", self.ini, "--no-receipts",
+                            *flags)
 
     def test_setup_falls_back_to_mqtt_311_unless_mqtt_5_is_demanded(self):
         self.assert_fails(
@@ -222,7 +228,7 @@ class Setup(EndToEnd):
 
     def test_setup_does_not_use_the_host_name_as_the_device_name(self):
         result = self.run_cli("setup", f"tcp://127.0.0.1:{self.nowhere()}",
-                              "--db", self.db, "-c", self.ini, "--offline")
+                              "--db", self.db, "-c", self.ini, *rig.offline())
         self.assertEqual(result.returncode, OK, result.err)
         with open(self.ini, encoding="utf-8") as file:
             text = file.read()

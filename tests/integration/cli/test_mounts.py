@@ -34,7 +34,8 @@ class UnmountedPartition(RelayCase):
         self.listed = f"mount --bind {fstab} /etc/fstab"
 
     def test_subcommands_report_that_the_db_partition_is_not_mounted(self):
-        setup = ["setup", "tcp://127.0.0.1:1", "--offline", "--name", "gw1",
+        setup = ["setup", "tcp://127.0.0.1:1", "--offline", "--remote",
+                 "--name", "gw1",
                  "--config", self.path("new.ini"), "--db", self.new]
         for code, *words in ((3, "put", self.new, "t", "-m", "x"),
                              (1, *setup), (0, "init", self.new)):

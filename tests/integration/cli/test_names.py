@@ -84,7 +84,7 @@ class Image(NameCase):
     def test_device_name_is_read_from_the_certificate_at_each_start(self):
         result = self.set_up_image()
         self.assertEqual((result.returncode, result.stderr), (OK, b""))
-        self.assertRegex(result.out, r"(?s)cannot start before.*0\.5\.0")
+        self.assertRegex(result.out, r"cannot start before")
         self.start_broker()
         for serial in "SN-0001", "Zähler 2":
             self.certify("device", serial)

@@ -65,10 +65,13 @@ uri = {uri}
         for number, (scheme, *flags) in enumerate((
                 ["tcp"], ["ssl"], ["ssl", "--offline"])):
             ini = self.path(f"{number}.ini")
-            result = self.run_with(
-                "setup", f"{scheme}://127.0.0.1:{broker.port}", "--name", "a",
-                "--db", self.db, "--config", ini, *flags, https_proxy=proxy,
-                no_proxy="example.org")
+            words = ("setup", f"{scheme}://127.0.0.1:{broker.port}", "--name",
+                     "a", "--db", self.db, "--config", ini, *flags)
+            environment = {"https_proxy": proxy, "no_proxy": "example.org"}
+            result = self.run_with(*words, **environment)
+            self.assertEqual(result.returncode, USAGE, result.err)
+            self.assertIn("cannot test for a back end", result.err)
+            result = self.run_with(*words, "--remote", **environment)
             self.assertEqual(result.returncode, OK, result.err)
             self.assertIn("broker: not tested", result.out)
             self.assertIn("proxy = http://", result.out)
@@ -84,7 +87,8 @@ uri = {uri}
     def test_setup_tests_a_broker_that_no_proxy_lists(self):
         result = self.run_with(
             "setup", self.broker().uri(), "--name", "a", "--db", self.db,
-            "--config", self.path("a.ini"), no_proxy="127.0.0.1")
+            "--no-receipts", "--config", self.path("a.ini"),
+            no_proxy="127.0.0.1")
         self.assertEqual(result.returncode, OK, result.err)
         self.assertNotRegex(result.out, "broker: not tested|proxy =")
 

@@ -13,11 +13,12 @@ import tempfile
 import unittest
 
 from harness import (ERROR, LOCKED, OK, POSTBAG, USAGE, Relay, RelayCase,
-                     wait_for)
+                     rig, wait_for)
 
 import pages
 
 URL = "tcp://127.0.0.1:1"
+OFFLINE = f"{URL} --offline --remote"
 # This script mocks a system that has no init, no machine id and no persistent
 # storage.
 BARE = """for folder in /etc /run /var/lib /srv /data; do
@@ -43,8 +44,8 @@ class SetupCase(RelayCase):
         self.ini = self.path("etc/new.ini")
 
     def words(self, *flags, url=URL):
-        return ["setup", url, "--offline", "--db", self.db,
-                "--config", self.ini, *flags]
+        return ["setup", url, "--db", self.db, "--config", self.ini,
+                *rig.offline(*flags)]
 
     def setup(self, *flags, **more):
         result = self.run_cli(*self.words(*flags, **more))
@@ -74,7 +75,7 @@ class Session(SetupCase):
     def test_relay_ends_setups_subscription_if_the_filter_was_narrowed(self):
         broker = self.broker("allow_anonymous true", "log_type all")
         result = self.run_cli("setup", broker.uri(), "--name", "a", "--db",
-                              self.db, "--config", self.ini)
+                              self.db, "--config", self.ini, "--no-receipts")
         self.assertEqual(result.returncode, OK, result.err)
         self.write(self.ini, self.text().replace("cmd/#", "cmd/valve")
                    + f"[postbag]\nrun_dir = {self.run_dir}\n", 0o600)
@@ -92,7 +93,7 @@ class Session(SetupCase):
 
 class File(SetupCase):
     def test_generated_configurations_cause_no_warning_when_checked(self):
-        for flags in ([], ["--receipts"], ["--metered", "--receipts"]):
+        for flags in ([], ["--receipts"], ["--metered", "--remote"]):
             with self.subTest(flags):
                 self.ini = self.path(f"{len(flags)}.ini")
                 self.setup("--name", "gw1", *flags)
@@ -166,7 +167,29 @@ class File(SetupCase):
                 self.assertEqual("[consumer commands] and [consumer x] overlap"
                                  in result.err, overlaps)
 
-    def test_receipts_are_off_unless_asked_for_and_setup_says_so(self):
+    def test_offline_setup_needs_a_choice_about_receipts(self):
+        self.refused(USAGE, "add --remote", "setup", URL, "--offline",
+                     "--name=a", "--db", self.db, "--config", self.ini)
+        for flag in "--remote", "--receipts":
+            self.fails(USAGE, f"contradicts {flag}", flag, "--no-receipts")
+        self.assertFalse(os.path.exists(self.path("data")))
+
+    def test_each_mode_writes_the_lines_that_a_fallback_needs(self):
+        for flags, has_receipts, is_remote in (
+                ([], False, False), (["--receipts"], True, False),
+                (["--remote"], True, True),
+                (["--receipts", "--remote"], True, True)):
+            self.ini = self.path(f"{flags}.ini")
+            self.setup("--name", "gw1", *flags)
+            lines = self.text().split("\n")
+            self.assertLessEqual(
+                {"source = /gateways/gw1", "reply_topics = gw/gw1/res/#",
+                 "reply_dead = 1"}, set(lines))
+            self.assertEqual(lines.count("identity = id"), 1 + is_remote)
+            self.assertEqual("receipt_topics = gw/gw1/#" in lines, has_receipts)
+            self.assertEqual("keep_s = 7d" in lines, is_remote)
+
+    def test_setup_says_whether_receipts_are_on(self):
         out = self.setup("--name", "gw1")
         self.assertNotRegex(self.text(), "(?m)^receipt")
         self.assertIn("safe only as far as the broker", out)
@@ -237,7 +260,7 @@ class File(SetupCase):
         self.assertIn(f"{secret} is missing", result.err)
 
     def test_relative_paths_work_from_any_folder(self):
-        subprocess.run([POSTBAG, "setup", URL, "--offline", "--name", "a",
+        subprocess.run([POSTBAG, "setup", URL, *rig.offline(), "--name", "a",
                         "--db", "rel.db", "--config", "./rel.ini"],
                        cwd=self.folder, check=True, capture_output=True)
         self.ok("put", "--config", self.path("rel.ini"), "t", "-m", "x")
@@ -329,13 +352,15 @@ class Database(SetupCase):
         self.assertIn("second writer",
                       self.run_cli(*self.words("--name=a")).err)
 
-    def test_setup_leaves_receipts_on_if_the_database_already_uses_them(self):
+    def test_receipts_stay_on_while_a_message_waits_for_one(self):
         self.db = self.path("gw.db")
-        relay = self.relay(self.nowhere(), more="[postbag]\nreceipt_topic = r")
-        relay.wait_err("next try")
+        self.put("t", "x")
+        relay = self.relay(self.broker().port,
+                           more="[postbag]\nreceipt_topic = r")
+        self.wait_for_status(unconfirmed=1)
         self.assertEqual(relay.stop(), OK)
-        self.assertIn("Receipts are on", self.setup("--name", "gw1"))
-        self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
+        self.fails(ERROR, "wait for a receipt", "--name", "gw1")
+        self.assertIn("Receipts are on", self.setup("--name=gw1", "--remote"))
 
     def test_setup_can_be_run_again_after_it_has_failed(self):
         self.db = self.write("notes.txt", "not a database " * 100)
@@ -371,11 +396,11 @@ class Database(SetupCase):
 
     def test_default_paths_are_those_that_the_systemd_service_uses(self):
         done = self.in_mount_namespace(
-            f'{BARE} "$0" setup {URL} --offline --name a;'
+            f'{BARE} "$0" setup {OFFLINE} --name a;'
             "ls /etc/postbag/*.ini /var/lib/postbag/*.db;"
-            f'"$0" setup {URL} --offline --name a --db /var/lib/x/a.db'
+            f'"$0" setup {OFFLINE} --name a --db /var/lib/x/a.db'
             " -c /etc/postbag/b.ini;"
-            f'"$0" setup {URL} --offline --name a --db /root/a.db'
+            f'"$0" setup {OFFLINE} --name a --db /root/a.db'
             " --name '${device}' -c /etc/postbag/c.ini")
         self.assertEqual(done.returncode, OK, done.stderr)
         self.assertIn("service:\n\n    systemctl enable --now"
@@ -422,7 +447,7 @@ class Database(SetupCase):
 class Systems(SetupCase):
     def on(self, system, *flags):
         done = self.in_mount_namespace(
-            f'{BARE} {system}; "$0" setup {URL} --offline {shlex.join(flags)};'
+            f'{BARE} {system}; "$0" setup {OFFLINE} {shlex.join(flags)};'
             " cat /etc/postbag/gateway.ini")
         self.assertEqual(done.returncode, OK, done.stderr)
         return done.stdout
@@ -474,8 +499,8 @@ class Systems(SetupCase):
         self.assertIn("separate partition", advice)
 
     def test_setup_asks_for_a_missing_device_name_on_a_terminal(self):
-        script = (f'{BARE} "$0" setup tcp://127.0.0.1:{self.broker().port};'
-                  " cat /etc/postbag/gateway.ini")
+        script = (f'{BARE} "$0" setup tcp://127.0.0.1:{self.broker().port}'
+                  " --no-receipts; cat /etc/postbag/gateway.ini")
         self.assertIn("unique --name", self.in_mount_namespace(script).stderr)
         keyboard, terminal = pty.openpty()
         self.addCleanup(os.close, keyboard)

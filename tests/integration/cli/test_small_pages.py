@@ -13,8 +13,8 @@ from test_small_disk import DISK_BYTES, mounts
 class BySetup(RelayCase):
     def setup(self):
         result = self.run_cli(
-            "setup", "tcp://127.0.0.1:1", "--offline", "--name", "gw",
-            "--db", self.db, "--config", self.db + ".ini")
+            "setup", "tcp://127.0.0.1:1", "--offline", "--no-receipts",
+            "--name", "gw", "--db", self.db, "--config", self.db + ".ini")
         self.assertEqual(result.returncode, OK, result.err)
 
     def init(self):

@@ -139,7 +139,7 @@ class Nginx(Backlog, routes.Case):
         self.server.wait_err(" as gw ")
         self.tool(rig.COMMAND, "setup", f"wss://localhost:{self.nginx.port}",
                   "--ca-file", self.ca, "--name", "from-setup", "--metered",
-                  "--offline", "--db", "setup.db", "--config", "setup.ini")
+                  *rig.offline(), "--db", "setup.db", "--config", "setup.ini")
         self.keep(rig.Process(self.folder, "from-setup", [
             rig.COMMAND, "relay", "--config", self.path("setup.ini")],
             self.DIRECT))

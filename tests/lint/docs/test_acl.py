@@ -61,7 +61,7 @@ class LiveValues(harness.RelayCase):
         result = self.run_cli(
             "setup", "tcp://127.0.0.1:1883", "--offline", "--name", "gw1",
             "--db", self.path("new.db"), "--config", self.path("new.ini"),
-            *flags)
+            "--remote", *flags)
         self.assertEqual(result.returncode, harness.OK, result.err)
         lines = re.search(r"acl_file.*\n\n((?:    .*\n)+)", result.out)[1]
         return lines.replace("    ", "")

@@ -26,7 +26,7 @@ CUTS = 3
 COMMANDS_PER_BOOT = 6
 CONSOLE = WORK / "console.log"
 SERVICE = "/etc/init.d/S60postbag"
-SETUP = ("setup ssl://broker:8883 --ca-file /etc/postbag/ca.pem"
+SETUP = ("setup ssl://broker:8883 --no-receipts --ca-file /etc/postbag/ca.pem"
          " --cert-file /etc/postbag/gw1.pem --key-file /etc/postbag/gw1.key")
 TOPIC = "gw/gw1/cmd/valve"
 
