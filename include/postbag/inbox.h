@@ -92,9 +92,7 @@ POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
  * room.  The reply's ttl_ms counts from this call.  Kept replies count against
  * inbox_max_rows and inbox_max_bytes.  Messages that you put later can overtake
  * them.
- * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
- *         not queued.  It is only stored with the command, as the answer in
- *         case a duplicate of the command arrives.
+ * @return as postbag_reply(), but never EFULL
  */
 POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
@@ -243,8 +241,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  *         sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) ||
  *         (cmd.response_topic && postbag_reply_or_keep(w, &cmd, &empty)) ||
  *         postbag_inbox_done(w, cmd.arrival));
- *     if (err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG ||
- *         err == POSTBAG_EREFUSED) { // do not let cmd block later commands
+ *     if (err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG) {
+ *         // Do not let cmd block later commands.
  *         struct postbag_fault why = *postbag_writer_fault(w);
  *         struct postbag_put_off how = {.struct_size = sizeof(how),
  *             .why = why.text, .reason = "cannot apply the command"};

@@ -55,8 +55,7 @@ static enum postbag_outcome reply(
         .content_type = "application/json"};
     int err = postbag_reply_or_keep(w, cmd, &m);
 
-    if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
-        err == POSTBAG_EINVAL)
+    if (err == POSTBAG_ETOOBIG || err == POSTBAG_EINVAL)
         return postbag_reject(cmd, "done, but the reply cannot be sent");
     return err == POSTBAG_OK || err == POSTBAG_ENOTFOUND ? POSTBAG_DONE
                                                          : POSTBAG_RETRY;

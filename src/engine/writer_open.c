@@ -61,8 +61,8 @@ int postbag_writer_open(struct postbag_writer **out,
     if (mine.begin_timeout_ms != 0)
         w->begin_timeout_ms = mine.begin_timeout_ms;
     w->reply_topics = mine.reply_topics;
-    if (w->reply_topics == NULL && mine.engine != NULL &&
-        mine.engine->config.reply_topics[0] != '\0')
+    w->has_own_reply_topics = mine.reply_topics != NULL;
+    if (w->reply_topics == NULL && mine.engine != NULL)
         w->reply_topics = mine.engine->config.reply_topics;
     if (!mine.allow_no_busy_timeout && postbag__db_file(&w->db) != NULL)
         err = check_busy_timeout(w);

@@ -31,7 +31,7 @@ struct batch {
     int64_t bulk_upto;
     int is_bulk_full;
     int is_over; /* no further reply can be moved to the outbox now */
-    int deleted, put, invalid;
+    int deleted, put, dropped;
 };
 
 /* Puts a waiting reply into the outbox.  The waiting replies may themselves have
@@ -71,10 +71,10 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
         return postbag__pass(&q->db->fault, &w->db.fault);
     postbag__printable(topic, sizeof(topic), r->command.response_topic);
     postbag__log(q->log, POSTBAG_LOG_WARNING, w->db.fault.code,
-        "command %lld of consumer %s gets no reply on %s: %s",
-        (long long)r->command.arrival, r->command.consumer, topic,
-        w->db.fault.text);
-    b->invalid += err != POSTBAG_EREFUSED;
+        "command %lld of consumer %s gets no reply%s%s: %s",
+        (long long)r->command.arrival, r->command.consumer,
+        topic[0] != '\0' ? " on " : "", topic, w->db.fault.text);
+    b->dropped++;
     return 1;
 }
 
@@ -148,8 +148,7 @@ static int open_writer(struct reply_queue *q)
         err = postbag__writer_open(&q->writer, q->db->handle, q->shared->port,
             q->shared, &q->db->fault);
     if (err == POSTBAG_OK)
-        q->writer->reply_topics =
-            q->reply_topics == NULL ? "" : q->reply_topics;
+        q->writer->reply_topics = q->reply_topics;
     return err;
 }
 
@@ -177,7 +176,7 @@ int postbag__reply_queue_step(
         q->next_us = now_us + (err == POSTBAG_EBUSY ? LOCKED_US : WAIT_US);
         return err;
     }
-    for (int i = 0; i < b.invalid; i++)
+    for (int i = 0; i < b.dropped; i++)
         (void)postbag__meter_count(&q->shared->meter.replies_dropped, now_us);
     q->bulk_upto = b.bulk_upto;
     q->next_us = now_us + (b.is_over ? WAIT_US : BATCH_PAUSE_US);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Moves kept replies to the outbox, oldest first.  A kept reply is one that did not
- * fit into the full outbox, and so waits in the table inbox_reply.  This module
- * runs on the engine's thread and database connection.
+ * Moves kept replies to the outbox, oldest first.  A kept reply waits in the table
+ * inbox_reply, because it did not fit into the full outbox, or because its writer
+ * could not allow its topic.  A reply that cannot be sent is dropped, counted and
+ * logged.  This module runs on the engine's thread and database connection.
  *
  * The moves are committed without a sync.  If a power cut undoes such a commit, the
  * replies are moved again, with the same ids.

@@ -84,7 +84,8 @@ int postbag__reply_store_dead(struct db *db, int64_t arrival,
 }
 
 int postbag__kept_add(struct postbag_writer *w,
-    const struct postbag_command *cmd, const struct postbag_message *m)
+    const struct postbag_command *cmd, const struct postbag_message *m,
+    int is_allowed)
 {
     struct moment now = postbag__moment_now(w->port, w->boot);
     char id_text[37];
@@ -109,7 +110,8 @@ int postbag__kept_add(struct postbag_writer *w,
         " response_topic, correlation_data, headers, kept_ms, boot, mono_ms,"
         " is_allowed) VALUES (" KEPT_TOTAL " + length(CAST(?2 AS BLOB))"
         " + ifnull(length(CAST(?18 AS BLOB)), 0), ?1, ?2," REPLY_JSON
-        ", ifnull(?14, ''), ?15, ?16, nullif(?17, x''), ?18, ?19, ?20, ?21, 1)",
+        ", ifnull(?14, ''), ?15, ?16, nullif(?17, x''), ?18, ?19, ?20, ?21, "
+        "?22)",
         SQL_INT(cmd->arrival),
         SQL_TEXT_OR_BLOB(m->is_text, m->payload, m->payload_len),
         REPLY_ARGS(m, id_text), SQL_TEXT(cmd->consumer),
@@ -118,7 +120,8 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_TEXT(cmd->response_topic),
         SQL_BLOB(cmd->correlation, cmd->correlation_len),
         SQL_TEXT(cmd->headers), SQL_INT(now.wall_ms),
-        SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
+        SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms),
+        SQL_INT(is_allowed));
 }
 
 /* The column `reply` is a JSON object.  Its member `headers` must be a string

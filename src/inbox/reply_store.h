@@ -68,10 +68,11 @@ POSTBAG_CHECK int postbag__kept_next(
 /* Does any reply wait for room in the outbox?  Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__kept_exists(struct db *db);
 /* Keeps a reply in table inbox_reply until the outbox has room.  m->id must be
- * set, and the caller must have checked the topic.  Returns ETOOBIG if the
- * payload exceeds max_payload. */
+ * set.  Unless `is_allowed` is set, the relay checks the topic, and never allows
+ * an empty one.  Returns ETOOBIG if the payload exceeds max_payload. */
 POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
-    const struct postbag_command *cmd, const struct postbag_message *m);
+    const struct postbag_command *cmd, const struct postbag_message *m,
+    int is_allowed);
 /* Adds a dead command's reply to table inbox_reply, if the command has a response
  * topic.  The options reply_dead and reply_topics are applied later, when the
  * engine moves the reply to the outbox. */

@@ -47,6 +47,7 @@ struct postbag_writer {
     /* The topic filters that replies to commands may use, or NULL if none were
      * given. */
     const char *reply_topics;
+    int has_own_reply_topics; /* they are not the relay's option */
     /* Owns the stored result that postbag_inbox_claim last returned. */
     struct arena result;
     /* Owns the strings of the last command that was pulled from the inbox. */

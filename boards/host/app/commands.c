@@ -72,8 +72,7 @@ static int answer(struct postbag_writer *w, const struct postbag_command *cmd)
 
     if (err == POSTBAG_OK)
         err = postbag_reply_or_keep(w, cmd, &m);
-    /* The sender asked for no reply, or for one on a forbidden topic. */
-    if (err == POSTBAG_ENOTFOUND || err == POSTBAG_EREFUSED)
+    if (err == POSTBAG_ENOTFOUND) /* The sender asked for no reply. */
         return POSTBAG_OK;
     if (err == POSTBAG_OK)
         err = ledger_add(postbag_writer_db(w), &id, "reply");

@@ -99,11 +99,10 @@ static enum postbag_outcome finish_test(
 
     if (store(postbag_writer_db(w), test))
         return POSTBAG_RETRY;
-    /* The work is done, so neither a full outbox nor a forbidden response topic may
-     * repeat it. */
+    /* The work is done, so a full outbox must not repeat it. */
     int err = cmd->response_topic ? postbag_reply_or_keep(w, cmd, &reply) : 0;
 
-    return err && err != POSTBAG_EREFUSED ? POSTBAG_RETRY : POSTBAG_DONE;
+    return err ? POSTBAG_RETRY : POSTBAG_DONE;
 }
 
 /* Gives the slow command its own consumer and thread. */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/topicfilter.h"
 #include "cmd/cmd.h"
 #include "common/when.h"
 #include "inbox/consumer_store.h"
@@ -222,7 +223,7 @@ struct completion {
  * response topic, only warn.  The script that handles the command is not at fault,
  * because the sender chose the topic.  An error would also make the script repeat
  * work that it has already done. */
-static int queue_reply(struct postbag_writer *w,
+static int queue_reply(struct postbag_writer *w, const char *allowed,
     const struct postbag_inbox_detail *d, const struct postbag_message *m)
 {
     const struct postbag_command cmd = {.struct_size = sizeof(cmd),
@@ -238,12 +239,12 @@ static int queue_reply(struct postbag_writer *w,
         .arrival = d->row.arrival};
     int err = postbag_reply_or_keep(w, &cmd, m);
 
-    if (err == POSTBAG_EREFUSED)
+    if (err == POSTBAG_OK && allowed != NULL &&
+        !postbag__filters_match(allowed, d->response_topic))
         (void)cli_error(CLI_OK,
             "warning: no reply: --reply-topics does not allow %s",
             d->response_topic);
-    return err == POSTBAG_EREFUSED || err == POSTBAG_ENOTFOUND ? POSTBAG_OK
-                                                               : err;
+    return err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err;
 }
 
 /* Queue the reply, if any, and mark the command as done.  The caller holds the
@@ -254,7 +255,7 @@ static int complete(void *ctx, const struct postbag_inbox_detail *d)
     struct postbag_writer *w = c->puller->writer;
 
     if (c->reply != NULL && strcmp(d->row.state, "due") == 0)
-        c->err = queue_reply(w, d, c->reply);
+        c->err = queue_reply(w, c->puller->args->reply_topics, d, c->reply);
     if (c->err == POSTBAG_OK)
         c->err = postbag_inbox_done(w, d->row.arrival);
     return 0;
@@ -309,9 +310,6 @@ int cli_inbox_done(const struct args *args)
 
     if (replies > 1)
         return cli_error(CLI_USAGE, "give the reply once: -m or -f");
-    if (replies == 1 && args->reply_topics == NULL)
-        return cli_error(CLI_USAGE,
-            "a reply needs --reply-topics, since the sender chooses its topic");
     int code = read_arrival(args, &arrival);
     if (code == CLI_OK && args->file != NULL)
         code = read_reply(args->file, &buffer, &m.payload_len);

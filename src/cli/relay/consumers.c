@@ -297,8 +297,7 @@ static enum postbag_outcome reply(
     }
     /* The program has already done its work.  So if its reply can never be
      * queued, the command still counts as done, and does not run again. */
-    if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
-        err == POSTBAG_EINVAL)
+    if (err == POSTBAG_ETOOBIG || err == POSTBAG_EINVAL)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "done without a reply: %s",
             postbag_writer_fault(w)->text);
     else if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)

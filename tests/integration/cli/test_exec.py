@@ -262,7 +262,7 @@ class Programs(ConsumerCase):
         self.assertEqual([r.payload for r in self.wait_for_replies(2)],
                          2 * [b"ok"])
         self.assertEqual(self.read("runs"), b"1\n2\n3\n")
-        self.wait_for_log("done without a reply: option reply_topics")
+        self.wait_for_log("option reply_topics does not allow")
         # Repeat command 1, now with an allowed reply topic. It must get its
         # reply without running again.
         self.send("a", "1")

@@ -109,7 +109,6 @@ class Pull(ConsumerCase):
         self.send("a", "c1", reply_to="res/1")
         self.next()
         done = ("inbox", "done", self.db)
-        self.refused(USAGE, "--reply-topics", *done, "1", "-m", "x")
         self.refused(USAGE, "not an arrival number", *done, "one")
         self.refused(NOT_FOUND, "7", *done, "7")
         self.refused(ERROR, "max_payload", *done, "1", "-f", "-", *ALLOW,
@@ -120,6 +119,16 @@ class Pull(ConsumerCase):
         self.wait_for_inbox("state, result", ("done", "x"))
         self.send("a", "c1")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
+
+    def test_relay_judges_the_reply_of_inbox_done_by_default(self):
+        self.send("a", "c1", reply_to="elsewhere")
+        self.send("a", "c2", reply_to="res/1")
+        self.wait_for_inbox("state", ("due",), ("due",))
+        for arrival in "12":
+            self.ok("inbox", "done", self.db, arrival, "-m", arrival)
+        self.assertEqual(self.wait_for_replies(1)[0].payload, b"2")
+        self.wait_for_log("no reply on elsewhere: option reply_topics")
+        self.wait_for_inbox("state", ("done",), ("done",))
 
     def test_inbox_subcommands_exit_with_1_on_file_errors(self):
         """Scripts take exit code 3 (NOT_FOUND) to mean that the command is

@@ -130,7 +130,8 @@ CASE(test_begin_names_an_open_select)
 
 /* ---- replies to pulled commands ---- */
 
-static int reply_with(struct engine_fixture *d, const char *reply_topics)
+/* Returns the number of messages that the reply has put. */
+static int64_t reply_with(struct engine_fixture *d, const char *reply_topics)
 {
     const struct postbag_writer_config c = {.struct_size = sizeof(c),
         .db = d->t.app,
@@ -144,9 +145,10 @@ static int reply_with(struct engine_fixture *d, const char *reply_topics)
     assert_ok(postbag_writer_open(&writer, &c, NULL));
     assert_ok(postbag_inbox_next(writer, "a", &cmd));
     assert_ok(postbag_begin(writer));
-    int err = postbag_reply(writer, &cmd, &empty, NULL);
+    assert_ok(postbag_reply(writer, &cmd, &empty, NULL));
+    int64_t queued = sql_get(d->t.app, "SELECT count(*) FROM outbox");
     postbag_rollback(writer);
-    return err;
+    return queued;
 }
 
 CASE(test_writer_takes_the_engines_reply_topics_unless_it_has_its_own)
@@ -154,9 +156,9 @@ CASE(test_writer_takes_the_engines_reply_topics_unless_it_has_its_own)
     open_firmware(d);
     assert_ok(postbag_on(d->p, "a", "cmd/#", NULL, NULL));
     command(d, "1");
-    assert_ok(reply_with(d, NULL));
-    assert_int_equal(reply_with(d, "other"), POSTBAG_EREFUSED);
-    assert_int_equal(reply_with(d, ""), POSTBAG_EREFUSED);
+    assert_int_equal(reply_with(d, NULL), 1);
+    assert_int_equal(reply_with(d, "other"), 0);
+    assert_int_equal(reply_with(d, ""), 0);
 }
 
 /* ---- a firmware that cannot store ---- */

@@ -192,17 +192,18 @@ CASE(test_reply_commits_with_the_command_and_is_resent_for_a_duplicate)
         "re/1|ok|2|1");
 }
 
-CASE(test_reply_to_a_forbidden_topic_is_refused)
+CASE(test_reply_to_a_forbidden_topic_is_not_put)
 {
     deliver_all_parts(p);
     assert_ok(postbag_begin(p->w[0]));
     expect_next(p, "1");
     p->cmd.response_topic = "other/1";
-    assert_int_equal(reply(p), POSTBAG_EREFUSED);
+    assert_ok(reply(p));
+    assert_int_equal(sql_get(p->db[0], "SELECT count(*) FROM outbox"), 0);
     postbag_rollback(p->w[0]);
 }
 
-CASE(test_writer_without_reply_topics_cannot_reply)
+CASE(test_writer_without_reply_topics_leaves_its_reply_to_the_relay)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .db = p->db[0],
@@ -218,8 +219,16 @@ CASE(test_writer_without_reply_topics_cannot_reply)
     assert_ok(postbag_writer_open(&p->w[0], &c, &why));
     deliver_all_parts(p);
     expect_next(p, "1");
-    assert_int_equal(reply(p), POSTBAG_EINVAL);
-    assert_has(postbag_writer_fault(p->w[0])->text, "reply_topics");
+    assert_int_equal(reply(p), POSTBAG_ENOTXN);
+    assert_ok(postbag_begin(p->w[0]));
+    assert_ok(reply(p));
+    assert_ok(
+        postbag_end(p->w[0], postbag_inbox_done(p->w[0], p->cmd.arrival)));
+    assert_int_equal(sql_get(p->db[0], "SELECT count(*) FROM outbox"), 0);
+    assert_string_equal(
+        sql_text(
+            p->db[0], "SELECT response_topic, is_allowed FROM inbox_reply"),
+        "re/1|0");
 }
 
 /* ---- pulling alongside the worker -------------------------------------- */

@@ -189,24 +189,24 @@ CASE(test_reply_headers_must_be_a_json_object)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-CASE(test_reply_to_a_topic_outside_reply_topics_is_refused)
+CASE(test_reply_to_a_topic_outside_reply_topics_is_not_put)
 {
     static const char *const all[] = {
         "other", "answers/x", "answers/x/y/res", "re/+", "re/#", "$SYS/re"};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         temp_db_run(&w->t, "DELETE FROM inbox");
-        if (ask(w, all[i], NULL, 0) != POSTBAG_EREFUSED)
-            fail_msg("%s was not refused", all[i]);
+        if (ask(w, all[i], NULL, 0) != POSTBAG_OK)
+            fail_msg("%s has failed the command", all[i]);
     }
     assert_int_equal(outbox_rows(w), 0);
 }
 
-CASE(test_reply_is_refused_if_reply_topics_is_not_set)
+CASE(test_reply_is_not_put_if_reply_topics_is_not_set)
 {
     postbag__worker_close(w->worker);
     world_open_worker(w, NULL);
-    assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_EREFUSED);
+    assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_OK);
     assert_int_equal(outbox_rows(w), 0);
 }
 
@@ -225,24 +225,6 @@ CASE(test_reply_refuses_invalid_arguments)
     temp_db_run(&w->t, "DELETE FROM inbox");
     assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_EVERSION);
     assert_int_equal(outbox_rows(w), 0);
-}
-
-/*
- * The writer below does not belong to a handler, and was opened without
- * reply_topics. So it may not reply on any topic.
- */
-CASE(test_writer_cannot_reply_if_it_was_opened_without_the_reply_topics_option)
-{
-    const struct postbag_command cmd = {
-        .struct_size = sizeof(cmd), .response_topic = "re/1"};
-    struct postbag_writer *writer;
-
-    assert_int_equal(
-        postbag__writer_open(&writer, w->t.db.handle, &w->port, NULL, NULL),
-        POSTBAG_OK);
-    assert_int_equal(
-        postbag_reply(writer, &cmd, &reply.m, NULL), POSTBAG_EINVAL);
-    postbag_writer_close(writer);
 }
 
 int main(void)

@@ -250,7 +250,7 @@ CASE(test_duplicate_without_an_allowed_response_topic_gets_no_reply)
     ask(w, "1", NULL, "c-1");
     assert_int_equal(outbox_rows(w), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT seen FROM inbox"), 3);
-    assert_int_equal(w->shared.meter.replies_dropped.count, 0);
+    assert_int_equal(w->shared.meter.replies_dropped.count, 1);
 }
 
 CASE(test_repeated_reply_that_cannot_be_put_is_counted_as_dropped)

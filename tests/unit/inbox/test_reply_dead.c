@@ -243,21 +243,6 @@ CASE(test_command_is_dead_even_if_its_failure_reply_causes_a_rollback)
     assert_int_equal(world_run_one(w), 0);
 }
 
-/*
- * The counter replies_dropped causes a warning to the operator. Any sender could
- * provoke that warning by naming a response topic that reply_topics forbids. So a
- * reply to such a topic is not counted.
- */
-CASE(test_failure_reply_to_a_forbidden_topic_is_not_counted_as_dropped)
-{
-    script.outcome = POSTBAG_REJECT;
-    ask(w, "1", "elsewhere", 0);
-    assert_int_equal(world_run_one(w), 1);
-    assert_int_equal(in_state(w, "dead"), 1);
-    assert_int_equal(outbox_rows(w), 0);
-    assert_int_equal(w->shared.meter.replies_dropped.count, 0);
-}
-
 int main(void)
 {
     return run_cases();

@@ -151,8 +151,10 @@ CASE(test_postbag_reply_text_fails_for_a_bad_reply_but_not_for_a_full_outbox)
     text = "pong";
     ask(d, "cmd/forbidden", "elsewhere");
     ask(d, "cmd/full-outbox", "res/1");
-    assert_string_equal(inbox(d, "group_concat(state)"), "done,dead,dead,done");
-    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox_reply"), 1);
+    assert_string_equal(inbox(d, "group_concat(state)"), "done,dead,done,done");
+    assert_int_equal(
+        sql_get(d->t.app, "SELECT count(*) FROM inbox_reply WHERE is_allowed"),
+        1);
     step_ms(d, 5000);
     assert_string_equal(
         sql_text(d->t.app, "SELECT payload FROM outbox WHERE seq = 2"), "pong");

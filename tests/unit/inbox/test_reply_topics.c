@@ -163,7 +163,7 @@ CASE(test_reply_topic_from_a_template_must_match_option_reply_topics)
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "{topic:2}/x"), POSTBAG_OK);
     deliver(f, "cmd/admin", "{\"id\":1}");
-    assert_int_equal(f->reply_err, POSTBAG_EREFUSED);
+    assert_int_equal(f->reply_err, POSTBAG_OK);
     expect(f, TOPICS, "");
 }
 

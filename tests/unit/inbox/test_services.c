@@ -55,33 +55,6 @@ CASE(test_rpc_request_whose_reply_topic_is_forbidden_is_logged)
     assert_non_null(strstr(lines, "does not allow b/rpc/response/2"));
 }
 
-static enum postbag_outcome reply_blindly(
-    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
-{
-    const struct postbag_message m = {.struct_size = sizeof(m)};
-
-    *(int *)ctx = postbag_reply(w, cmd, &m, NULL);
-    return POSTBAG_DONE;
-}
-
-CASE(test_reply_by_a_handler_to_a_forbidden_topic_is_logged)
-{
-    int err = POSTBAG_OK;
-
-    d->c.log = keep_line;
-    d->c.single_connection = 1;
-    lines[0] = '\0';
-    open_engine(d);
-    assert_ok(postbag_on(d->p, "a", "#", reply_blindly, &err));
-    step_ms(d, 2000);
-    assert_ok(deliver(d, "cmd/a",
-        "{\"id\":1,\"specversion\":\"1.0\",\"responsetopic\":\"r\"}"));
-    assert_ok(postbag_work(d->p, &d->handled));
-    assert_int_equal(err, POSTBAG_EREFUSED);
-    assert_non_null(
-        strstr(lines, "consumer a gets no reply: option reply_topics"));
-}
-
 /*
  * Stores command 1, and refuses command 2 because the database is locked. Then
  * reconnects and redelivers command 1, as if its PUBACK had been lost.
