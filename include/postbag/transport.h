@@ -330,7 +330,8 @@ struct postbag_transport_ops {
     /** Return the device's name, which is the configured client ID, or NULL.
         Set *certified to the name in the last attempt's client certificate, or
         to "".  Both are borrowed until the next call of any operation.  The
-        engine uses them to explain refusals. */
+        engine uses them to explain refusals.  The name also completes the default
+        of option `source`, so this is first called before any attempt. */
     const char *(*names)(struct postbag_transport *t, const char **certified);
     /** Store the notBefore and notAfter, in seconds since 1970, of the client
         certificate that the next attempt would use.  Change neither if they are

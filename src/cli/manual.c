@@ -225,11 +225,10 @@ static void put_relay_page(void)
     }
     (void)puts("\n# EXAMPLE\n\n```\n"
                "[postbag]\n"
-               "db = /var/lib/gateway/gateway.db\n"
-               "source = /gateways/gw1\n\n"
+               "db = /var/lib/gateway/gateway.db\n\n"
                "[mqtt]\n"
                "uri = tcp://127.0.0.1:1883\n"
-               "client_id = gw1-relay\n```");
+               "client_id = gw1\n```");
     (void)puts("\n# SEE ALSO\n\n*postbag-relay*(1), *postbag*(1)");
 }
 

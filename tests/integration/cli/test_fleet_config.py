@@ -154,11 +154,10 @@ class Production(Case):
         result = self.check(uri="ws://broker.example/mqtt?token=x",
                             postbag="skip_sync_before_send = yes")
         self.assertEqual(result.returncode, 0, result.err)
-        for words in ("source", "client_id", "max_bytes", "no TLS", "token",
+        for words in ("client_id", "max_bytes", "no TLS", "token",
                       "skip_sync", "bulk_rate"):
             self.assertIn(words, result.advice)
-        self.assertIn("source is the default", self.check(
-            postbag="source = /gateways/postbag").advice)
+        self.assertNotIn("source", result.advice)
         self.assertIn("max_bytes",
                       self.check(postbag="max_bytes = unlimited").advice)
         self.assertIn("reply_topics is empty", self.check(

@@ -66,6 +66,8 @@ PLAIN_CASE(test_option_that_is_zero_gets_its_default)
         if (number_of(&c, &options[i]) == &c.inbox_done_max_rows ||
             number_of(&c, &options[i]) == &c.inbox_dead_max_rows)
             assert_int_equal(*number_of(&c, &options[i]), 0);
+        else if (text_of(&c, &options[i]) == &c.source) /* no client ID */
+            assert_string_equal(c.source, "/gateways/postbag");
         else if (options[i].kind == U32)
             assert_int_equal(*number_of(&c, &options[i]), options[i].number);
         else
