@@ -228,9 +228,11 @@ class Example(Subscriber):
 
 
 class Package(Subscriber):
+    mode = ("--shared",)
+
     def prepare(self):
         return ("-m", "postbag_backend", "run", self.broker.uri(), "--db",
-                self.server.url())
+                self.server.url(), *self.mode)
 
     def is_done(self):
         # Fail at once if the subscriber has reconnected, because its backlog
@@ -249,11 +251,12 @@ class Package(Subscriber):
 class Handled(Package):
     """A worker that runs a handler. The handler fails while the table `level`
     is missing."""
+    mode = ("--alone",)
 
     def prepare(self):
         (self.folder / "app.py").write_text(HANDLER)
         self.db.execute("CREATE TABLE level(gateway text, payload bytea)")
-        return *super().prepare(), "--handler=app:handle", "--alone"
+        return *super().prepare(), "--handler=app:handle"
 
     def is_done(self):
         return self.messages == self.value("SELECT count(*) FROM postbag_id")
@@ -311,7 +314,7 @@ class Handled070(Released, Handled):
 
 
 class Package070(Released, Package):
-    pass
+    mode = ()  # It is shared by default.
 
 
 class Counting(BaseHTTPRequestHandler):

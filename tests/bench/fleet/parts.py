@@ -25,6 +25,8 @@ TLS_SETTINGS = ("listener", "cafile", "certfile", "keyfile",
                 "require_certificate", "use_identity_as_username")
 QUEUE_SETTINGS = ("max_queued_messages", "max_inflight_messages")
 SYSTEMD_FILES = 1024
+# Unlike the flag, this also suits the workers of other releases.
+SHARED = {"POSTBAG_BACKEND_SHARED": "1"}
 WORKER_USERS = [f"backend{n}" for n in range(16)]
 CROWD_USERS = [f"crowd{n}" for n in range(500)]  # one for each connection
 READING_BYTES = 100
@@ -199,8 +201,8 @@ class Server:
             sys.executable, "-B", "-m", "postbag_backend", "run",
             self.broker.uri(), "--db", self.url, *self.handler,
             *self.broker.login(WORKER_USERS[len(self.workers)]),
-            *([] if self.is_shared else ["--alone"])], self.env,
-            cwd=self.folder)
+            *([] if self.is_shared else ["--alone"])],
+            self.env | SHARED, cwd=self.folder)
         self.stack.callback(worker.clean_up)
         self.workers.append(worker)
         return worker

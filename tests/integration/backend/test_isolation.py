@@ -195,7 +195,7 @@ class Postgresql(Kinds, workers.Case):
     def test_shared_workers_stop_a_message_that_ends_their_processes(self):
         """Nothing is redelivered to a shared worker, so the test resends the
         messages, as a gateway with receipts does."""
-        run = Run(self, "killed", options=())
+        run = Run(self, "killed", options=("--shared",))
 
         def resend():
             run.worker.wait_err("subscribed", run.ends + 1)

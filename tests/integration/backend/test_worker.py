@@ -14,7 +14,6 @@ from pathlib import Path
 
 import backend  # noqa: F401
 import git_history
-import pages
 import psycopg
 import rig
 import workers
@@ -25,14 +24,6 @@ RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
 
 
 class Short(workers.Case):
-    def test_worker_with_the_readme_options_loses_nothing_in_a_restart(self):
-        first = pages.blocks(pages.read("docs/backend/README.md"), "sh")[0]
-        mode = re.findall("--alone", first)
-        self.assertEqual(self.worker(*mode).end(), 0)
-        self.feed(*"x" * 50)
-        self.worker(*mode)
-        self.wait_count("postbag_message", 50)
-
     def test_shared_subscription_worker_finishes_its_backlog_on_sigterm(self):
         # The backlog must be too large for one commit. With paho-mqtt 1.6,
         # which cannot delay PUBACKs, the worker commits each message alone, so
@@ -45,7 +36,6 @@ class Short(workers.Case):
         worker.resume()
         self.assertEqual(worker.popen.wait(rig.WAIT_S), 0)
         self.assertEqual(self.count("effect"), count)
-        self.assertIn("LOSE MESSAGES", worker.err())
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
 

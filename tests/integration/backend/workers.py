@@ -5,6 +5,7 @@ import json
 import os
 import socket
 from pathlib import Path
+from unittest import mock
 
 import backend
 import psycopg
@@ -58,9 +59,14 @@ class Case(test_command.Case):
         self.server.sql("CREATE TABLE effect(id text)")
         self.seq = 0
 
-    def worker(self, *words, url=None, uri=None, **options):
-        return self.start("run", uri or self.mosquitto.uri(), "--db",
-                          url or self.url, *words, **options)
+    def worker(self, *words, url=None, uri=None, shared=True, **options):
+        """On PostgreSQL, the worker is shared unless `words` has --alone or
+        `shared` is false. The variable also suits a worker of 0.11.0."""
+        url = url or self.url
+        with mock.patch.dict(os.environ, POSTBAG_BACKEND_SHARED=str(
+                int(shared and "://" in url))):
+            return self.start("run", uri or self.mosquitto.uri(), "--db", url,
+                              *words, **options)
 
     def pooler(self):
         """Starts pgbouncer in transaction mode, and returns its URL."""

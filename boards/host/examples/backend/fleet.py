@@ -94,7 +94,7 @@ class Fleet:
         self.workers.append(self.start(
             f"worker{len(self.workers) + 1}", self.python, "-B", "-m",
             "postbag_backend", "run", f"mqtt://127.0.0.1:{self.port}",
-            "--db", self.database.url(), ready="subscribed"))
+            "--shared", "--db", self.database.url(), ready="subscribed"))
 
     def start_gateway(self, messages: int, version: str = "5",
                       window: int = WINDOW, options: str = "") -> None:

@@ -34,8 +34,8 @@ PROBLEMS = {
         " `postbag-backend inspect NAME` shows what is blocked."),
     "no_receipts": (
         "It asks for no receipts, so shared workers can lose its messages.",
-        "Turn receipts on in its configuration, or run one worker with"
-        " `--alone`."),
+        "Turn receipts on in its configuration, or run one worker without"
+        " `--shared`."),
     "unprotected": (
         "It sends messages without an id, which can be applied twice.",
         "Act only if duplicates do harm: stop using `envelope = raw` and"
