@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Compare the time for the first fleet page with that of release 0.10.0. Of
-50,000 invented gateways, 2,000 are away, and one drops readings. Both releases
-read the same database in turns. The figures are medians.
+"""Compare the times for `status` and the first fleet page with those of
+release 0.11.0. Of 50,000 invented gateways, 2,000 are away, and one drops
+readings. Both releases read the same database in turns. The figures are
+medians.
 
 A missed target is only printed.
 Exit code 1: the first page lacks the gateway that drops readings.
@@ -26,15 +27,28 @@ GATEWAYS, AWAY, LOSING = 50_000, 2000, "gw-140000"
 # For each line of input, this prints the seconds, and whether LOSING is shown.
 READER = f"""
 import sys, time
+from postbag_backend import report
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.web import fleet_page
 db = open_database(sys.argv[1], False)
-for _ in sys.stdin:
+for what in sys.stdin:
     began = time.monotonic()
-    page = fleet_page.render(db, dict()).text
+    text = (fleet_page.render(db, dict()).text if what.strip() == "page"
+            else str(report.fleet(db, 50)))
     db.close()
-    print(time.monotonic() - began, "{LOSING}" in page, flush=True)
+    print(time.monotonic() - began, "{LOSING}" in text, flush=True)
 """
+# Each of these adds to the fleet that the earlier ones have left.
+FLEETS = {
+    "plain": [],
+    "with settings": ["INSERT INTO postbag_setting_state(gateway, report)"
+                      " SELECT name, '' FROM postbag_gateway"],
+    "all settings differ": ["UPDATE postbag_setting_state SET differs_ms = 1,"
+                            " cause = 'waiting', reason = 'not answered'"],
+    "also --max-silence": [
+        "INSERT INTO postbag_consumer(name) VALUES ('default')",
+        "INSERT INTO postbag_silence VALUES ('default', 7200000)",
+        "UPDATE postbag_gateway SET message_ms = {now}"]}
 
 
 def fill(place, warning):
@@ -51,28 +65,40 @@ def fill(place, warning):
                    AWAY, LOSING, GATEWAYS - warning)
 
 
+def compare(readers, what, rounds):
+    times = new, old = [], []
+    for _ in range(rounds):
+        for reader, found in zip(readers, times):
+            print(what, file=reader.stdin, flush=True)
+            seconds, shown = reader.stdout.readline().split()
+            assert shown == "True"
+            found.append(float(seconds))
+    ratio = statistics.median(a / b for a, b in zip(new, old))
+    return (f"{statistics.median(new):.3f} s, against"
+            f" {statistics.median(old):.3f} s; ratio {ratio:.2f}, at most 1:"
+            f" {'met' if ratio <= 1 else 'MISSED'}")
+
+
 def measure(stack, name, args):
-    """Returns the seconds of this release and of 0.10.0, and their ratio."""
     released = services.temporary_folder(stack)
-    git_history.extract("0.10.0", released, "port/backend")
+    git_history.extract("0.11.0", released, "port/backend")
     server = None if name == "SQLite" else services.Postgresql(stack)
     place = server.url() if server else f"{released}/fleet.db"
     fill(place, args.warning)
-    if server:
-        server.sql("VACUUM ANALYZE")
-    times = {stack.enter_context(subprocess.Popen(
+    db = stack.enter_context(contextlib.closing(open_database(place, False)))
+    readers = [stack.enter_context(subprocess.Popen(
         [sys.executable, "-Bc", READER, place], cwd=package, text=True,
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE)): []
-        for package in (PACKAGE, released)}
-    for _ in range(args.rounds):
-        for reader, is_shown in zip(times, ("True", "False")):
-            print(file=reader.stdin, flush=True)
-            seconds, shown = reader.stdout.readline().split()
-            assert shown == is_shown
-            times[reader].append(float(seconds))
-    new, old = times.values()
-    return map(statistics.median,
-               (new, old, [a / b for a, b in zip(new, old)]))
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        for package in (PACKAGE, released)]
+    for fleet, statements in FLEETS.items():
+        with db.transaction():
+            for statement in statements:
+                db.run(statement)
+        if server:
+            server.sql("VACUUM ANALYZE")
+        for what in "status", "page":
+            print(f"{name}, {fleet}, {what}:",
+                  compare(readers, what, args.rounds), flush=True)
 
 
 def main():
@@ -83,9 +109,7 @@ def main():
     args = parser.parse_args()
     for name in backend.DATABASES:
         with contextlib.ExitStack() as stack:
-            new, old, ratio = measure(stack, name, args)
-        print(f"{name}: {new:.3f} s, against {old:.3f} s; ratio"
-              f" {ratio:.2f}, at most 1:", "met" if ratio <= 1 else "MISSED")
+            measure(stack, name, args)
 
 
 if __name__ == "__main__":

@@ -231,10 +231,11 @@ class Tests:
 
 class Sqlite:
     name = "sqlite"
-    # The view postbag_status gains new problems, and keeps its columns.
+    # Two views gain new problems, and keep their columns.
     DEFINITIONS = """
-    SELECT sql FROM sqlite_schema
-    WHERE name GLOB 'postbag_*' AND name <> 'postbag_status' UNION ALL
+    SELECT sql FROM sqlite_schema WHERE name GLOB 'postbag_*'
+      AND name NOT IN ('postbag_status', 'postbag_fleet') UNION ALL
+    SELECT cid || name FROM pragma_table_info('postbag_fleet') UNION ALL
     SELECT cid || name FROM pragma_table_info('postbag_status')"""
     COLUMNS = """
     SELECT t.name, c.name FROM sqlite_schema AS t, pragma_table_info(t.name) c

@@ -97,19 +97,6 @@ class Contents:
         self.assertIn("Health report 10 min ago",
                       self.text("/gateway?name=pump-0412"))
 
-    def test_views_postbag_status_and_postbag_fleet_have_the_same_rows(self):
-        crowd.add(self.db, 120)
-        scene.ordinary(self.db)
-        scene.command(self.db, "unheard", "reboot")
-        scene.command(self.db, "meter-1984", "reboot", "unknown")
-        self.sql("UPDATE postbag_gateway SET unprotected_ms = {now}"
-                 " WHERE name = 'gw-100050'")
-        self.sql("UPDATE postbag_gateway SET shared = true, message_ms = {now}"
-                 " WHERE name = 'gw-100051'")
-        with self.db.transaction(write=False):
-            self.assertEqual(self.db.run("SELECT * FROM postbag_status"),
-                             self.db.run("SELECT * FROM postbag_fleet"))
-
     def test_pagination_lists_each_gateway_once(self):
         crowd.add(self.db, 120)
         names = [name for page in (1, 2, 3, 4)

@@ -77,8 +77,8 @@ def problems_of_the_back_end():
     return {*ast.literal_eval(definition("web/problems.py", "PROBLEMS").value),
             *re.findall(r"(?:THEN|ELSE) '(\w+) '",
                         pages.read(BACKEND + "store/additions.sql")),
-            *re.findall(r"problems \|\| ' (\w+)'",
-                        pages.read(BACKEND + "store/overview.py"))}
+            *re.findall(r"(?:THEN|ELSE) ' (\w+)'",
+                        pages.read(BACKEND + "store/status_view.py"))}
 
 
 class Troubleshooting(unittest.TestCase):

@@ -115,8 +115,8 @@ CREATE TABLE postbag_gap(
   first_missing bigint NOT NULL,
   lost boolean NOT NULL);
 
--- As postbag_fleet, with the problems from the tables above. It neither groups
--- nor sorts the gateways, which makes it several times faster.
+-- The first part of status_view.GATEWAYS. Release 0.11.0 reads this view and
+-- adds the second part itself, so a new problem does not belong here.
 CREATE VIEW postbag_judged AS
 WITH counts AS (
   SELECT gateway, count(*) FILTER (WHERE kind = 'waiting') AS waiting,
@@ -159,11 +159,6 @@ SELECT gateway,
     CASE WHEN lost > 0 THEN 'lost_confirmed ' ELSE '' END ||
     coalesce(problems, '')) AS problems, health
 FROM facts;
-
-CREATE VIEW postbag_status AS
-SELECT * FROM postbag_judged
-ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
-  waiting_commands DESC, coalesce(contact_ms, 0), gateway;
 
 -- The workers that have a handler, and so store nothing in postbag_message.
 CREATE TABLE postbag_handler(worker text PRIMARY KEY);

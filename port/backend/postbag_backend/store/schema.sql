@@ -95,35 +95,3 @@ CREATE VIEW postbag_presence AS
 SELECT *, coalesce(offline_ms IS NULL
   AND {now} < contact_ms + coalesce(away_after_ms, 900000), false) AS online
 FROM postbag_gateway;
-
-CREATE VIEW postbag_fleet AS
-WITH counts AS (
-  SELECT gateway,
-    count(*) FILTER (WHERE kind = 'waiting') AS waiting_commands,
-    count(*) FILTER (WHERE kind = 'unknown') AS unknown_commands,
-    count(*) FILTER (WHERE kind = 'dead') AS dead_letters
-  FROM (
-    SELECT name AS gateway, '' AS kind FROM postbag_gateway UNION ALL
-    SELECT gateway, state FROM postbag_command WHERE state = 'waiting' UNION ALL
-    SELECT gateway, state FROM postbag_command WHERE state = 'unknown' UNION ALL
-    SELECT gateway, 'dead' FROM postbag_dead) AS things
-  GROUP BY gateway),
-judged AS (
-  SELECT counts.*, coalesce(online, false) AS online, contact_ms, backlog,
-    health, critical, trim(
-      CASE WHEN online THEN '' ELSE 'away ' END ||
-      CASE WHEN dead_letters > 0 THEN 'dead_letters ' ELSE '' END ||
-      CASE WHEN unknown_commands > 0 THEN 'unknown_commands ' ELSE '' END ||
-      CASE WHEN shared AND message_ms > coalesce(asked_ms, 0) + 86400000
-        THEN 'no_receipts ' ELSE '' END ||
-      CASE WHEN unprotected_ms > {now} - 86400000
-        THEN 'unprotected ' ELSE '' END ||
-      coalesce(problems, '')) AS problems
-  FROM counts LEFT JOIN postbag_presence ON name = gateway)
-SELECT gateway,
-  CASE WHEN critical THEN 2 WHEN problems <> '' THEN 1 ELSE 0 END AS severity,
-  online, contact_ms, backlog, waiting_commands, unknown_commands,
-  dead_letters, problems, health
-FROM judged
-ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
-  waiting_commands DESC, coalesce(contact_ms, 0), gateway;

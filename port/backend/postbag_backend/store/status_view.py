@@ -1,53 +1,79 @@
 # SPDX-License-Identifier: MIT
-"""Adds the losses to the public view postbag_status. Its columns stay as they
-are, and workers of earlier releases do not read it."""
+"""Defines each gateway's severity and problems, for `status`, the pages, the
+metrics and the public views."""
 import logging
 
 from ..db.database import Database
 from ..db.sqlite import Sqlite
 from .losses import SEVERITIES
 
-# This is postbag_judged, with `may_lack` and the severity of each loss.
-WITH_LOSSES = f"""
-SELECT j.gateway, CASE WHEN l.severity > j.severity THEN l.severity
-    ELSE j.severity END AS severity,
+# Losses and silence share a join, since each join slows down a healthy fleet.
+# `loss` is 0 for silence alone. `is_on` saves a scan without --max-silence.
+GATEWAYS = f"""
+SELECT j.gateway, CASE WHEN differs_ms IS NULL AND loss IS NULL THEN severity
+    WHEN loss = 2 OR severity = 2 THEN 2 ELSE 1 END AS severity,
   online, contact_ms, backlog, waiting_commands, unknown_commands,
-  dead_letters, CASE WHEN l.severity = 1 THEN trim(problems || ' may_lack')
-    ELSE problems END AS problems, health
+  dead_letters, CASE WHEN differs_ms IS NULL AND loss IS NULL THEN problems
+    ELSE ltrim(problems ||
+      CASE WHEN loss = 1 THEN ' may_lack' ELSE '' END ||
+      CASE WHEN differs_ms IS NULL THEN '' ELSE ' settings_differ' END ||
+      CASE WHEN silent = 1 THEN ' no_messages' ELSE '' END) END AS problems,
+  health, differs_ms AS settings_differ_ms
 FROM postbag_judged AS j
-LEFT JOIN ({SEVERITIES}) AS l ON l.gateway = j.gateway"""
-VIEW = f"""VIEW postbag_status AS SELECT * FROM ({WITH_LOSSES}) AS gateways
+LEFT JOIN postbag_setting_state AS s
+  ON s.gateway = j.gateway AND differs_ms IS NOT NULL
+LEFT JOIN (
+  SELECT gateway, max(severity) AS loss, max(silent) AS silent FROM (
+    SELECT gateway, severity, 0 AS silent FROM ({SEVERITIES}) AS losses
+    UNION ALL SELECT gateway, 0, 1
+    FROM (SELECT 1 FROM postbag_silence LIMIT 1) AS is_on
+    CROSS JOIN postbag_activity WHERE no_messages) AS found
+  GROUP BY gateway) AS more ON more.gateway = j.gateway"""
+# Neither view reads the other, so each can be replaced alone.
+VIEWS = ("postbag_status", "postbag_fleet")
+VIEW = f"""SELECT gateway, severity, online, contact_ms, backlog,
+  waiting_commands, unknown_commands, dead_letters, problems, health
+FROM ({GATEWAYS}) AS gateways
 ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
   waiting_commands DESC, coalesce(contact_ms, 0), gateway"""
+NEWEST_PROBLEM = "no_messages"  # A view that lacks it is outdated.
 POSTGRESQL = """
 SELECT pg_get_viewdef(oid), reloptions IS NULL
   AND relnamespace = to_regnamespace(quote_ident(current_schema()))
-FROM pg_class WHERE oid = to_regclass('postbag_status')"""
-OUTDATED = "the view postbag_status omits may_lack"
+FROM pg_class WHERE oid = to_regclass(?)"""
+OUTDATED = "the view %s omits some problems"
 log = logging.getLogger(__name__)
 
 
 def update(db: Database) -> None:
-    """Keeps the view's grants, and the application's views that use it."""
-    if not isinstance(db, Sqlite):
-        _update_postgresql(db)
-    elif db.run("SELECT 1 FROM sqlite_schema WHERE name = 'postbag_status'"
-                " AND NOT instr(sql, 'postbag_loss')"):
-        db.run("DROP VIEW postbag_status")
-        db.run(f"CREATE {VIEW}")
+    """Creates the public views, or replaces those of an earlier release. Their
+    grants stay, and so do the application's views that use them."""
+    for name in VIEWS:
+        if not db.has_table(name):
+            db.run(f"CREATE VIEW {name} AS {VIEW}")
+        elif not isinstance(db, Sqlite):
+            _update_postgresql(db, name)
+        elif db.run("SELECT 1 FROM sqlite_schema WHERE name = ?"
+                    " AND NOT instr(sql, ?)", name, NEWEST_PROBLEM):
+            db.run(f"DROP VIEW {name}")
+            db.run(f"CREATE VIEW {name} AS {VIEW}")
 
 
-def _update_postgresql(db: Database) -> None:
+def _update_postgresql(db: Database, name: str) -> None:
     """Neither a reader's lock nor a missing right may stop a worker."""
-    (text, is_as_created), = db.run(POSTGRESQL)
-    if "postbag_loss" in text:
+    (text, is_as_created), = db.run(POSTGRESQL, name)
+    if NEWEST_PROBLEM in text:
         return
     if not is_as_created:
-        log.warning("%s, since it has options or another schema", OUTDATED)
+        log.warning(f"{OUTDATED}, since it has options or another schema",
+                    name)
         return
-    db.run("SAVEPOINT postbag; SET LOCAL lock_timeout = 1000")
+    # The wait ends before PostgreSQL would abort a reader for a deadlock.
+    db.run("SAVEPOINT postbag; SET LOCAL lock_timeout = 500")
     try:
-        db.run(f"CREATE OR REPLACE {VIEW}")
+        db.run(f"CREATE OR REPLACE VIEW {name} AS {VIEW}")
+        # This fails if the view's owner may not read the added tables.
+        db.run(f"SELECT 1 FROM {name} LIMIT 0")
     except Exception as error:
         db.run("ROLLBACK TO postbag")
-        log.warning("%s until its owner runs `init`: %s", OUTDATED, error)
+        log.warning(f"{OUTDATED} until its owner runs `init`: %s", name, error)
