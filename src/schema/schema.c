@@ -7,6 +7,7 @@
  */
 #include "schema/schema.h"
 
+#include "base/lesser.h"
 #include "schema/meta_keys.h"
 #include "schema/names.h"
 
@@ -95,10 +96,7 @@ int postbag__schema_finish(struct db *db)
         postbag__schema_note(db, META_SCHEMA_VERSION, POSTBAG_SCHEMA_VERSION));
 }
 
-/* Creates the optional indexes that a database of an older release lacks.  A
- * database that is full, busy or damaged must still open, so such a failure is
- * ignored, and the next start tries again. */
-static int add_missing_indexes(struct db *db)
+int postbag__schema_missing_indexes(struct db *db)
 {
     int64_t found = 0;
     int err = SQL_GET(db,
@@ -106,11 +104,29 @@ static int add_missing_indexes(struct db *db)
         " WHERE name IN (" POSTBAG__ADDED_INDEXES ")",
         SQL_TO(&found));
 
-    if (err != POSTBAG_OK || found >= POSTBAG__ADDED_INDEX_COUNT)
-        return err;
-    err = postbag__begin(db, DB_FULL);
-    if (err == POSTBAG_OK)
-        err = postbag__db_end(db, postbag__schema_add_indexes(db));
+    return err == POSTBAG_OK
+               ? (int)greater(POSTBAG__ADDED_INDEX_COUNT - found, 0)
+               : err;
+}
+
+int postbag__schema_build_indexes(struct db *db)
+{
+    int err = postbag__begin(db, DB_FULL);
+
+    return err == POSTBAG_OK
+               ? postbag__db_end(db, postbag__schema_add_indexes(db))
+               : err;
+}
+
+/* A database that is full, busy or damaged must still open.  So a failure to build
+ * the indexes is ignored, and the next start tries again. */
+static int add_missing_indexes(struct db *db)
+{
+    int missing = postbag__schema_missing_indexes(db);
+
+    if (missing <= 0)
+        return missing;
+    int err = postbag__schema_build_indexes(db);
     return err == POSTBAG_ENOMEM ? err : POSTBAG_OK;
 }
 

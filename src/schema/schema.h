@@ -13,6 +13,12 @@
  * tables are not touched.  If max_payload is 0, the stored limit is kept. */
 POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
 
+/* Returns how many of the optional indexes the database lacks, or an error.  Only
+ * a database of an older release lacks any. */
+POSTBAG_CHECK int postbag__schema_missing_indexes(struct db *db);
+/* Builds those indexes, in a transaction of its own. */
+POSTBAG_CHECK int postbag__schema_build_indexes(struct db *db);
+
 /* postbag__schema_begin creates the tables in the empty database that a salvage
  * will fill, and marks that database as unfinished.  Opening the database fails
  * with ESCHEMA until postbag__schema_finish removes the mark. */

@@ -20,7 +20,7 @@ COMMANDS = (
     "dest remove DB other --yes", "inbox ls DB", "inbox requeue DB --all",
     "inbox discard DB --all --yes", "archive DB --to sent.jsonl",
     "relay DB --uri URI --once", "replay DB --from 1", "purge DB --yes",
-    "init DB --prepare 4M", "migrate DB", "migrate DB --contract",
+    "init DB --prepare 4M", "migrate DB",
     "verify DB", "doctor DB")
 
 

@@ -81,7 +81,7 @@ class Upgrade(rig.Case):
         self.assert_filled(own)
         self.command("verify")
 
-    def test_device_falls_back_until_the_update_is_contracted(self):
+    def test_device_falls_back_until_the_update_excludes_this_version(self):
         self.command("init")
         own = self.database()
         own.put_many(1, 3000)
@@ -92,8 +92,6 @@ class Upgrade(rig.Case):
             firmware.kill()
             self.command("verify")
         self.assert_filled(own)
-        self.assertIn("stop it first", self.command(
-            "migrate", "--contract", "--wait", "1", code=4))
         own.run("REPLACE INTO outbox_meta VALUES ('schema_oldest', 3)")
         self.assertIn("knows up to", self.command("init", code=1))
         # The final verify needs tables that this version can use.

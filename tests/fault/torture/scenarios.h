@@ -38,7 +38,7 @@ extern const struct scenario scenario_set_profile, scenario_resume,
     scenario_requeue, scenario_discard, scenario_discard_topic, scenario_replay,
     scenario_archive, scenario_purge, scenario_purge_short,
     scenario_inbox_requeue, scenario_inbox_discard, scenario_vacuum,
-    scenario_schema, scenario_contract, scenario_prepare, scenario_prepare_new;
+    scenario_schema, scenario_prepare, scenario_prepare_new;
 /* scenarios_remote.c */
 extern const struct scenario scenario_arguments, scenario_inspect,
     scenario_resend;

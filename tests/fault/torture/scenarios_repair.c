@@ -317,14 +317,6 @@ static int vacuum(struct torture *t)
     return CALL(t, postbag_admin_vacuum, &c, &before, &after, &t->why);
 }
 
-static int contract(struct torture *t)
-{
-    struct postbag_admin_config c;
-
-    fixture_admin_config(t, &c);
-    return CALL(t, postbag_admin_contract, &c, &t->why);
-}
-
 static int prepare(struct torture *t)
 {
     struct postbag_admin_config c;
@@ -347,15 +339,6 @@ const struct scenario scenario_vacuum = {.name = "vacuum",
     .flags = SCENARIO_EXCLUSIVE,
     .detail = &(const struct change){
         .make = vacuum, .query = rows_of_all, .before = 1305, .after = 1305}};
-
-const struct scenario scenario_contract = {.name = "contract",
-    .base = TESTDB_POPULATED,
-    .set_up = set_up_alone,
-    .act = act_change,
-    .check = check_change,
-    .flags = SCENARIO_EXCLUSIVE,
-    .detail = &(const struct change){
-        .make = contract, .query = rows_of_all, .before = 1305, .after = 1305}};
 
 const struct scenario scenario_prepare = {.name = "prepare",
     .base = TESTDB_POPULATED,

@@ -66,8 +66,8 @@ static const struct postbag_fault *fault_of(
 {
     static const char *const by_why[] = {"postbag_open", "postbag_writer_open",
         "postbag_admin_open", "postbag_admin_init", "postbag_admin_vacuum",
-        "postbag_admin_contract", "postbag_admin_salvage", "postbag_prepare",
-        "postbag_admin_init_sql", "postbag_paho_new", NULL};
+        "postbag_admin_salvage", "postbag_prepare", "postbag_admin_init_sql",
+        "postbag_paho_new", NULL};
     static const char *const by_writer[] = {"postbag_begin", "postbag_put",
         "postbag_commit", "postbag_find", "postbag_reply", "postbag_pressure",
         "postbag_inbox_claim", "postbag_inbox_finish", "postbag_inbox_next",

@@ -1,9 +1,16 @@
 # SPDX-License-Identifier: MIT
 """pause and resume, put --lines, migrate."""
+import shutil
+import sqlite3
 import subprocess
 import unittest
+from pathlib import Path
 
-from harness import ERROR, NOT_FOUND, POSTBAG, USAGE, RelayCase, wait_for
+from harness import (ERROR, LOCKED, NOT_FOUND, POSTBAG, USAGE, RelayCase,
+                     wait_for)
+
+FIRST_RELEASE = Path(__file__).parents[2] / "compat/0.1.0/schema-1.db"
+INDEXES = "SELECT name FROM sqlite_schema WHERE type = 'index'"
 
 
 class Pause(RelayCase):
@@ -105,18 +112,47 @@ class Migrate(RelayCase):
     def test_migrate_brings_tables_up_once(self):
         self.db = self.path("app.db")
         self.refused(NOT_FOUND, "app.db", "migrate", self.db)
+        self.assertFalse(Path(self.db).exists())
         self.sql("CREATE TABLE theirs AS SELECT 7")
         self.assertEqual(self.ok("migrate", self.db), "schema 1: migrated\n")
         self.assertIn("nothing to do", self.ok("migrate", self.db))
         self.assertEqual(self.sql("SELECT * FROM theirs"), [(7,)])
 
+    def test_migrate_builds_the_indexes_and_changes_no_option(self):
+        self.db = shutil.copyfile(FIRST_RELEASE, self.path("old.db"))
+        indexes = set(self.sql(INDEXES))
+        options = self.sql("SELECT * FROM outbox_meta")
+        self.assertEqual(self.ok("migrate", self.db, "--sector-padding"),
+                         "schema 1: built 3 indexes\n")
+        self.assertEqual(
+            set(self.sql(INDEXES)) - indexes,
+            {("outbox_alike",), ("outbox_held_alike",), ("inbox_retry",)})
+        self.assertEqual(
+            self.sql("SELECT * FROM outbox_meta WHERE key <> 'padding'"),
+            options)
+        self.assertIn("nothing to do", self.ok("migrate", self.db))
+        self.ok("verify", self.db)
+
+    def test_migrate_fails_if_it_cannot_build_an_index(self):
+        self.sql("DROP INDEX inbox_retry")
+        other = sqlite3.connect(self.db, isolation_level=None)
+        self.addCleanup(other.close)
+        other.execute("BEGIN IMMEDIATE")
+        self.refused(LOCKED, "no index built", "migrate", self.db,
+                     "--wait", "1")
+        other.execute("ROLLBACK")
+        self.assertEqual(self.ok("migrate", self.db),
+                         "schema 1: built 1 index\n")
+
     def test_migrate_leaves_the_update_of_a_later_version_alone(self):
         self.sql("REPLACE INTO outbox_meta VALUES ('schema_version', 9),"
                  " ('schema_oldest', 1), ('schema_filled', 1)",
                  "ALTER TABLE outbox ADD later INTEGER")
-        for more in ([], ["--contract"]):
-            self.assertRegex(self.ok("migrate", self.db, *more),
-                             "schema 9: .*\nthe backfill .*\n.* schema 1 can")
+        self.sql("DROP INDEX inbox_retry")
+        self.assertRegex(
+            self.ok("migrate", self.db),
+            "schema 9: nothing to do\nthe backfill .*\n.* schema 1 can")
+        self.assertNotIn(("inbox_retry",), self.sql(INDEXES))
         self.ok("verify", self.db)
         self.refused(ERROR, "salvage it with that version", "doctor", self.db,
                      "--salvage", self.path("new.db"))

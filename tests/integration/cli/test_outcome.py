@@ -7,7 +7,7 @@ import sqlite3
 import unittest
 import uuid
 
-from harness import CliTest, ERROR, LOCKED, NOT_FOUND, UNKNOWN, USAGE
+from harness import CliTest, ERROR, NOT_FOUND, UNKNOWN, USAGE
 
 KILLPOINT = os.environ["POSTBAG_KILLPOINT"]
 # a command's COMMIT is its only fdatasync
@@ -65,12 +65,6 @@ class Outcome(CliTest):
         self.assertEqual((done.returncode, done.out), (UNKNOWN, ""))
         self.assertRegex(done.err, "(?s)whether 2 lines were.*at line 2;")
         self.ok("show", self.crash(), re.search(r"finds (\S+)", done.err)[1])
-
-    def test_contract_says_why_it_cannot(self):
-        self.refused(LOCKED, "stop it first", "migrate", self.db, "--contract",
-                     "--wait", "1")
-        self.refused(ERROR, "no outbox", "migrate", self.write("empty", ""),
-                     "--contract")
 
     def count(self, path):
         with sqlite3.connect(path) as db:

@@ -99,10 +99,9 @@ class Unconfirmed(RelayCase):
         self.put("gw/a", "x")
         for command in "init", "verify", "doctor", "vacuum", "ls":
             self.ok(command, self.db)
-        for flags in [], ["--contract"]:
-            self.assertEqual(self.ok("migrate", self.db, *flags),
-                             "schema 2: nothing to do\n"
-                             "programs of schema 1 can use it\n")
+        self.assertEqual(self.ok("migrate", self.db),
+                         "schema 2: nothing to do\n"
+                         "programs of schema 1 can use it\n")
         self.assertEqual(self.sql(SCHEMA), before)
         self.assertEqual(self.status()["unconfirmed"], 3)
 

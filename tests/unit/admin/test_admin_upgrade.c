@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the public functions for schema upgrades, on tables of this schema version
- * and of a later one. */
+/* Tests the creation of the tables. */
 #include <sqlite3.h>
 
 #include "db_invariants.h"
@@ -19,19 +18,6 @@ static struct postbag_admin_config config_of(struct bench *b)
         .busy_ms = 1};
 }
 
-/* Runs postbag_admin_contract, the last step of a schema upgrade.  That call needs
- * the database to itself, so the test's connection is closed meanwhile. */
-static int contract(struct bench *b)
-{
-    const struct postbag_admin_config c = config_of(b);
-    int err;
-
-    assert_int_equal(sqlite3_close(b->w.t.app), SQLITE_OK);
-    err = postbag_admin_contract(&c, NULL);
-    b->w.t.app = tempdb_connect(&b->w.t);
-    return err;
-}
-
 /* Replaces the test's database with one that has no outbox. */
 static void start_empty(struct bench *b)
 {
@@ -41,13 +27,6 @@ static void start_empty(struct bench *b)
     tempdb_make(t);
     t->app = tempdb_connect(t);
     sql_run(t->app, "PRAGMA journal_mode = WAL; CREATE TABLE theirs(x)");
-}
-
-static int64_t fingerprint(struct bench *b)
-{
-    return sql_get(b->w.t.app,
-        "SELECT (SELECT sum(length(sql)) FROM sqlite_schema)"
-        " + sum(value) FROM outbox_meta WHERE key GLOB 'schema_*'");
 }
 
 /* Makes each statement of postbag_admin_init fail in turn, until a run creates the
@@ -91,32 +70,6 @@ CASE(test_rollback_on_a_new_database_works_when_memory_has_run_out)
     (void)sqlite3_hard_heap_limit64(0);
     assert_false(postbag__in_transaction(&db));
     postbag__db_close(&db);
-}
-
-CASE(test_finishing_an_upgrade_leaves_up_to_date_tables_unchanged)
-{
-    const struct postbag_admin_config c = config_of(b);
-    int64_t before = fingerprint(b);
-
-    assert_int_equal(postbag_admin_contract(&c, NULL), POSTBAG_EBUSY);
-    assert_ok(contract(b));
-    assert_int_equal(fingerprint(b), before);
-    assert_int_equal(postbag_admin_contract(NULL, NULL), POSTBAG_EINVAL);
-    start_empty(b);
-    assert_int_equal(contract(b), POSTBAG_ESCHEMA);
-}
-
-CASE(test_finishing_an_upgrade_leaves_tables_of_a_later_version_unchanged)
-{
-    int64_t before;
-
-    sql_run(b->w.t.app, "REPLACE INTO outbox_meta VALUES ('schema_version', 3),"
-                        " ('schema_oldest', 1), ('schema_filled', 1)");
-    before = fingerprint(b);
-    assert_ok(contract(b));
-    assert_int_equal(fingerprint(b), before);
-    sql_run(b->w.t.app, "REPLACE INTO outbox_meta VALUES ('schema_oldest', 3)");
-    assert_int_equal(contract(b), POSTBAG_ESCHEMA);
 }
 
 int main(void)

@@ -120,13 +120,12 @@ CASE(test_admin_connections_use_single_process_and_sector_padding)
     c = tool(d, 1);
     (void)snprintf(to, sizeof(to), "%s/new.db", d->t.folder);
     assert_ok(postbag_prepare(&c, 1, 1, NULL));
-    assert_ok(postbag_admin_contract(&c, NULL));
     assert_ok(postbag_admin_vacuum(&c, NULL, NULL, NULL));
     assert_ok(postbag_admin_open(&a, &c, NULL));
     assert_ok(postbag_admin_purge(a, 0, NULL));
     postbag_admin_close(a);
     assert_ok(postbag_admin_salvage(&c, &how, NULL, NULL));
-    assert_true(seen.all >= 8);
+    assert_true(seen.all >= 7);
     assert_int_equal(seen.single, seen.all);
     /* Exactly one connection lacks sector_padding: the one through which the
      * salvage reads the old database. */
