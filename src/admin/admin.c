@@ -59,11 +59,6 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
 
 /* ---- open and close ---- */
 
-static int put_more(struct postbag_admin *a, const struct postbag_message *m,
-    struct postbag_id *id_out, int is_first);
-static enum put_space space_for_puts(struct postbag_admin *a);
-static int commit_puts(struct postbag_admin *a);
-
 static int open_db(
     struct postbag_admin *a, const struct postbag_admin_config *c)
 {
@@ -97,9 +92,6 @@ int postbag_admin_open(struct postbag_admin **out,
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for an admin");
     a->port = c.port;
     a->is_writable = c.writable != 0;
-    a->put_more = put_more;
-    a->space_for_puts = space_for_puts;
-    a->commit_puts = commit_puts;
     err = open_db(a, &c);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &a->db.fault);
@@ -398,8 +390,8 @@ static int begin_puts(struct postbag_admin *a)
     return err == POSTBAG_OK ? postbag__begin(&a->db, DB_FULL) : err;
 }
 
-static int put_more(struct postbag_admin *a, const struct postbag_message *m,
-    struct postbag_id *id_out, int is_first)
+int postbag__admin_put_more(struct postbag_admin *a,
+    const struct postbag_message *m, struct postbag_id *id_out, int is_first)
 {
     int err = is_first ? begin_puts(a) : POSTBAG_OK;
 
@@ -414,7 +406,7 @@ static int put_more(struct postbag_admin *a, const struct postbag_message *m,
     return is_first ? postbag__db_end(&a->db, err) : err;
 }
 
-static enum put_space space_for_puts(struct postbag_admin *a)
+enum put_space postbag__admin_space_for_puts(struct postbag_admin *a)
 {
     enum { OVERHEAD = 32 * 1024 }; /* bytes for other columns and indexes */
     enum { QUARTER_PER_MILLE = 250 };
@@ -430,12 +422,12 @@ static enum put_space space_for_puts(struct postbag_admin *a)
         return PUTS_AMPLE;
     if (postbag__in_transaction(&a->db))
         return PUTS_FILLING;
-    /* The measurement has failed and ended the transaction, which commit_puts reports. */
+    /* The measurement has failed and ended the transaction, which the commit reports. */
     (void)postbag__pass(&a->db.fault, postbag_writer_fault(a->writer));
     return PUTS_MUST_COMMIT;
 }
 
-static int commit_puts(struct postbag_admin *a)
+int postbag__admin_commit_puts(struct postbag_admin *a)
 {
     return postbag__db_end(&a->db,
         postbag__in_transaction(&a->db) ? POSTBAG_OK : a->db.fault.code);
@@ -444,7 +436,7 @@ static int commit_puts(struct postbag_admin *a)
 int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
-    int err = put_more(a, m, id_out, 1);
+    int err = postbag__admin_put_more(a, m, id_out, 1);
 
     return err == POSTBAG_OK ? postbag__commit(&a->db) : err;
 }

@@ -31,21 +31,6 @@ struct postbag_admin {
      * more frames. */
     int64_t checked_frames;
     int64_t begun_bytes; /* the writer's total_bytes at the last begin */
-    /* With these functions, `put --lines` queues several messages in one
-     * transaction.  It calls them through the handle, because the shared library
-     * exports only public functions.
-     *
-     * put_more is like postbag_admin_put, but does not commit.  With is_first, it
-     * begins the transaction, and leaves none open after an error.
-     *
-     * space_for_puts says whether the open transaction has space for further puts.
-     *
-     * commit_puts commits the puts that have succeeded.  If a failed put has ended the
-     * transaction, it returns that put's error. */
-    int (*put_more)(struct postbag_admin *a, const struct postbag_message *m,
-        struct postbag_id *id_out, int is_first);
-    enum put_space (*space_for_puts)(struct postbag_admin *a);
-    int (*commit_puts)(struct postbag_admin *a);
 };
 
 /* Copies and validates the configuration.  Refuses a database file that is itself a
@@ -66,5 +51,16 @@ POSTBAG_CHECK int postbag__admin_writable(struct postbag_admin *a);
 /* Call this between two batches of a long job.  It pauses, so that other writers can
  * take the write lock.  Then it checkpoints the WAL if that has grown too large. */
 POSTBAG_CHECK int postbag__admin_end_batch(struct postbag_admin *a);
+
+/* With the next three functions, `put --lines` queues several messages in one
+ * transaction.  This one is like postbag_admin_put, but does not commit.  With
+ * is_first, it begins the transaction, and leaves none open after an error. */
+POSTBAG_CHECK int postbag__admin_put_more(struct postbag_admin *a,
+    const struct postbag_message *m, struct postbag_id *id_out, int is_first);
+/* Says whether the open transaction has space for further puts. */
+enum put_space postbag__admin_space_for_puts(struct postbag_admin *a);
+/* Commits the puts that have succeeded.  If a failed put has ended the transaction,
+ * returns that put's error. */
+POSTBAG_CHECK int postbag__admin_commit_puts(struct postbag_admin *a);
 
 #endif

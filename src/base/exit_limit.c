@@ -11,11 +11,6 @@ void postbag__exit_watch(uint32_t (*age_ms)(void))
     request_age_ms = age_ms;
 }
 
-void postbag__exit_share(exit_watch *other_copy)
-{
-    other_copy(request_age_ms);
-}
-
 int postbag__exit_is_past(enum exit_limit limit)
 {
     uint32_t (*age_ms)(void) = request_age_ms;

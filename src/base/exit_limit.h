@@ -23,10 +23,6 @@ enum exit_limit {
 /* Any thread may call `age_ms`, which returns the time since the request to exit, or 0
  * if there is none. */
 void postbag__exit_watch(uint32_t (*age_ms)(void));
-/* The command and a shared libpostbag each have a copy of this file.  This passes the
- * command's deadline to the library's postbag__exit_watch. */
-typedef void exit_watch(uint32_t (*age_ms)(void));
-void postbag__exit_share(exit_watch *other_copy);
 int postbag__exit_is_past(enum exit_limit limit);
 
 #endif

@@ -130,13 +130,6 @@ static int attach_store(struct bridge *b, struct postbag_fault *why)
 int bridge_attach(struct bridge *b, struct postbag *engine,
     const char *remote_uri, struct postbag_fault *why)
 {
-    /* The bridge reads the engine's private structs, which differ between
-     * releases.  So the library must have exactly our version. */
-    if (strcmp(postbag_version(), POSTBAG_VERSION) != 0)
-        return postbag__fail(why, POSTBAG_EVERSION,
-            "the relay needs libpostbag " POSTBAG_VERSION ", not %s",
-            postbag_version());
-    postbag__exit_share(engine->watch_exit);
     b->engine = engine;
     host_set_engine(&b->ctx.host, engine);
     uplink_attach(&b->uplink, engine);

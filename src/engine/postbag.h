@@ -7,7 +7,6 @@
 #include <stdatomic.h>
 
 #include "base/burst.h"
-#include "base/exit_limit.h"
 #include "engine/engine.h"
 #include "query/drain_store.h"
 
@@ -22,8 +21,7 @@ struct postbag {
      * briefly. */
     struct postbag_wake *nap;
     struct burst burst;
-    exit_watch *watch_exit; /* for postbag__exit_share */
-    int is_prepared;        /* the inbox is open; no consumer can be added */
+    int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
     int is_accept_ms_set; /* the application has set inbox_accept_ms */
     /* Set if nothing was in flight or unsaved when the engine last stopped. */

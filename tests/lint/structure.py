@@ -35,7 +35,7 @@ USES = {
     "engine": ["sender", "query", "maintenance", "recovery"],
     "admin": ["query", "recovery"],
     "bridge": ["engine"],
-    "cli": [],
+    "cli": ["admin", "bridge"],
 }
 # The same for the folders of the back end.  Its module `report` is a layer,
 # and its other modules outside the folders are the layer "".
@@ -228,7 +228,7 @@ def violations(root):
         yield from forbidden_uses(source)
     yield from several_senders(sources)
     yield from bypassed_features(sources)
-    for part in (CORE, "src/cli/", "port/app/", "port/linux/", "port/paho/"):
+    for part in ("src/", "port/app/", "port/linux/", "port/paho/"):
         yield from wrong_dependencies(dependencies(
             [source for source in sources if re.match(part, source.path)]))
 

@@ -40,6 +40,8 @@ class Checks(unittest.TestCase):
             "known folder": {"src/a.c": ""},
             "db/ may not use": {"src/db/a.c": '#include "inbox/b.h"\n',
                                 "src/inbox/b.h": ""},
+            "engine/ may not use src/cli": {
+                "src/engine/a.c": '#include "cli/b.h"\n', "src/cli/b.h": ""},
             "is missing": {"src/sender/x/a.c": ""},
             "x/b.h: use only": {"src/inbox/a.c": '#include "inbox/x/b.h"\n',
                                 "src/inbox/x/x.h": ""},

@@ -215,7 +215,7 @@ static void commit_lines(struct import *i)
     if (count == 0)
         return;
     i->count = 0;
-    if (i->admin->commit_puts(i->admin) != POSTBAG_OK) {
+    if (postbag__admin_commit_puts(i->admin) != POSTBAG_OK) {
         i->code = count == 1 || why->code != POSTBAG_EIO
                       ? refuse(i->admin, NULL, i->ids)
                       : cli_error(CLI_UNKNOWN,
@@ -252,7 +252,7 @@ static int commit_before_read(void *ctx)
  * slow commit and its pause take as long as 1 + PAUSE_FACTOR commits. */
 static int most_lines(const struct import *i)
 {
-    enum put_space space = i->admin->space_for_puts(i->admin);
+    enum put_space space = postbag__admin_space_for_puts(i->admin);
 
     if (space == PUTS_AMPLE)
         return MOST_LINES;
@@ -268,7 +268,8 @@ static int put_line(
         i->begun_us = when_boot_us();
         i->first_open = number;
     }
-    int err = i->admin->put_more(i->admin, m, &i->ids[i->count], i->count == 0);
+    int err =
+        postbag__admin_put_more(i->admin, m, &i->ids[i->count], i->count == 0);
 
     if (err == POSTBAG_OK && ++i->count >= most_lines(i))
         commit_lines(i);
