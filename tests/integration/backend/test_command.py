@@ -320,7 +320,8 @@ class Short(Case):
         broker = self.broker()
         run = "run", broker.uri(), "--handler=app:handle"
         worker = self.start(*run)
-        self.assertIn("already has a worker", self.call(*run, code=1))
+        self.assertIn("already has a worker",
+                      self.call(*run, "--alone", code=1))
         for payload in ("crash", "raise"):
             Path(payload).touch()
             self.put(broker, payload)
