@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Compare postbag-backend with a bare subscriber and with the PostgreSQL
-example of release 0.3.0, which is read from the git history. Then compare
-the worker with those of releases 0.7.0 and 0.5.0, and measure how fast it
-sets messages aside when its handler always fails, and retries them. Last,
-compare `push` with the worker that feeds it and with that of release 0.6.0,
-and run it beside a refused gateway and behind nginx with a rate limit.
+"""Compare postbag-backend with a bare subscriber, and with the last release,
+which is read from the git history. Then measure how fast the worker sets
+messages aside when its handler always fails, and retries them. Last, compare
+`push` with the worker that feeds it and with that of the last release, and run
+it beside a refused gateway and behind nginx with a rate limit.
 
-Run this with a Python that has paho-mqtt 2, psycopg and psycopg2. Each
+Run this with a Python that has paho-mqtt 2 and psycopg. Each
 subscriber drains the same synthetic backlog from a real mosquitto. The figures
 are CPU time or ratios of rates, and medians over the rounds. A missed target
 is only printed.
@@ -35,8 +34,7 @@ import psycopg
 
 sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[2]
-EXAMPLES = "boards/host/examples/backend"
-sys.path += [str(ROOT / "tests/support"), str(ROOT / EXAMPLES)]
+sys.path.append(str(ROOT / "tests/support"))
 import git_history  # noqa: E402
 import rig  # noqa: E402
 import servers  # noqa: E402
@@ -212,21 +210,6 @@ class Bare(Subscriber):
         return self.process.out().count("last") == self.drains
 
 
-class Example(Subscriber):
-    def prepare(self):
-        # Take these two modules from the checkout instead of the old release,
-        # because their current versions also work with paho-mqtt 2.
-        for name in ("postbag_events.py", "postbag_wire.py"):
-            (self.folder / name).symlink_to(ROOT / EXAMPLES / name)
-        git_history.extract("0.3.0", self.folder, EXAMPLES)
-        self.db.execute((self.folder / "consumer_postgresql.sql").read_text())
-        return ("consumer_postgresql.py", "127.0.0.1", str(self.broker.port),
-                "old", "$share/backend/gw/#", self.server.url())
-
-    def is_done(self):
-        return self.process.out().count("\n") == self.messages
-
-
 class Package(Subscriber):
     mode = ("--shared",)
 
@@ -297,23 +280,18 @@ class Handled(Package):
 
 
 class Released:
-    """Makes a worker run the package of an earlier release."""
-    release = "0.7.0"
+    """Makes a worker run the package of the last release."""
 
     def prepare(self):
-        git_history.extract(self.release, self.folder, "port/backend")
+        git_history.extract(git_history.LAST, self.folder, "port/backend")
         return super().prepare()
 
 
-class Handled050(Released, Handled):
-    release = "0.5.0"
-
-
-class Handled070(Released, Handled):
+class ReleasedHandled(Released, Handled):
     pass
 
 
-class Package070(Released, Package):
+class ReleasedPackage(Released, Package):
     mode = ()  # It is shared by default.
 
 
@@ -444,7 +422,7 @@ def measure(stack, rounds, size):
     """Runs the benchmark. Returns a tuple (name, measured value, upper limit)
     for each figure that has a limit."""
     traffic = Traffic()
-    bare, example, package = Bare(stack), Example(stack), Package(stack)
+    bare, package = Bare(stack), Package(stack)
     print(f"{'CPU microseconds per message':36} subscriber PostgreSQL"
           "     broker")
     show("postbag-backend, first contacts",
@@ -452,10 +430,9 @@ def measure(stack, rounds, size):
     costs = []
     for _ in range(rounds):
         messages = traffic.make(size)
-        costs.append([each.drain(messages)
-                      for each in (bare, package, example)])
-    for name, column in zip(("bare subscriber", "postbag-backend",
-                             "example of 0.3.0"), zip(*costs)):
+        costs.append([each.drain(messages) for each in (bare, package)])
+    for name, column in zip(("bare subscriber", "postbag-backend"),
+                            zip(*costs)):
         show(name, *column)
     for table in ("postbag_message", "postbag_sequence"):
         print(f"{table}: {package.bytes_each(table)} bytes per row")
@@ -466,50 +443,41 @@ def measure(stack, rounds, size):
     print(f"postbag_fleet: {time.monotonic() - began:.2f} s")
     return [
         ("worker / bare subscriber", statistics.median(
-            new[0] / least[0] for least, new, _ in costs), 1.2),
+            new[0] / least[0] for least, new in costs), 1.2),
         ("worker's peak MiB", peak_mib(package.process.pid), 150),
         ("bytes per id", package.bytes_each("postbag_id"), 130)]
 
 
 def measure_handler(stack, rounds, size):
-    """As `measure`, for a worker with a handler."""
-    traffic, new, old = Traffic(), Handled(stack), Handled050(stack)
-    costs = []
-    for _ in range(rounds):
-        messages = traffic.make(size)
-        costs.append([each.drain(messages) for each in (new, old)])
-    for name, column in zip(("with a handler", "the same in 0.5.0"),
-                            zip(*costs)):
-        show(name, *column)
+    """As `measure`, for a worker whose handler fails."""
+    traffic, new = Traffic(), Handled(stack)
+    new.drain(traffic.make(size))
     shares = [new.bad_deployment(traffic, size) for _ in range(rounds)]
     print(f"{'Percent of the normal rate':36}    failing  its retry"
           " good retry")
     show("after a bad deployment", *shares)
-    return [
-        ("worker / worker of 0.5.0", statistics.median(
-            ours[0] / theirs[0] for ours, theirs in costs), 1.1),
-        *((f"normal rate / {name}", 100 / statistics.median(column), 5)
-          for name, column in zip(
-              ("every message fails", "retry that fails again", "retry"),
-              zip(*shares)))]
+    return [(f"normal rate / {name}", 100 / statistics.median(column), 5)
+            for name, column in zip(
+                ("every message fails", "retry that fails again", "retry"),
+                zip(*shares))]
 
 
 def measure_release(stack, rounds, size):
     """As `measure`, for the CPU time of a worker, as a multiple of that with
-    release 0.7.0."""
+    the last release."""
     traffic, targets = Traffic(), []
-    for name, kinds, is_quiet, most in (
-            ("storing", (Package, Package070), False, 0.4),
-            ("with a question each", (Package, Package070), True, 0.6),
-            ("with a handler", (Handled, Handled070), False, 0.6)):
+    for name, kinds, is_quiet in (
+            ("storing", (Package, ReleasedPackage), False),
+            ("with a question each", (Package, ReleasedPackage), True),
+            ("with a handler", (Handled, ReleasedHandled), False)):
         workers, costs = [kind(stack) for kind in kinds], []
         for _ in range(rounds):
             messages = traffic.make(size, is_quiet=is_quiet)
             costs.append([each.drain(messages) for each in workers])
-        for row, column in zip((name, "the same in 0.7.0"), zip(*costs)):
+        for row, column in zip((name, "the last release"), zip(*costs)):
             show(row, *column)
-        targets.append((f"{name} / the same in 0.7.0", statistics.median(
-            ours[0] / theirs[0] for ours, theirs in costs), most))
+        targets.append((f"{name} / the last release", statistics.median(
+            ours[0] / theirs[0] for ours, theirs in costs), 1.1))
         for each in workers:
             each.process.end()
     return targets
@@ -553,16 +521,16 @@ def measure_push(stack, rounds, size):
 
 
 def measure_old_pusher(rounds, size):
-    """As `measure`, against the pusher of 0.6.0. The CPU time includes that of
-    PostgreSQL."""
-    print(f"{'CPU microseconds per good message':36}       this      0.6.0")
+    """As `measure`, against the last release's pusher. The CPU time includes
+    that of PostgreSQL."""
+    print(f"{'CPU microseconds per good message':36}       this        old")
     targets = []
     for name, batch in itertools.product(DATABASES, (1, 500)):
         count, costs = size if batch > 1 else size // 20, []
         with contextlib.ExitStack() as stack:
             queues = Queue(stack, name), Queue(stack, name)
             pushers = [Pusher(stack, queue.place, batch, release) for
-                       queue, release in zip(queues, (None, "0.6.0"))]
+                       queue, release in zip(queues, (None, git_history.LAST))]
             for _ in range(rounds):
                 costs.append([])
                 for queue, pusher in zip(queues, pushers):
@@ -570,7 +538,7 @@ def measure_old_pusher(rounds, size):
                     *cpu, _ = pusher.drain(count, *queue.pids)
                     costs[-1].append(sum(cpu))
         show(f"{name}, --batch {batch}", *costs)
-        targets.append((f"{name}, --batch {batch} / 0.6.0", statistics.median(
+        targets.append((f"{name}, --batch {batch} / old", statistics.median(
             ours / theirs for ours, theirs in costs), 1.1))
     return targets
 
@@ -680,9 +648,9 @@ def main():
     parser.add_argument("--messages", type=int, default=10_000,
                         help="per round; a fifth of it with a handler")
     parser.add_argument("--only-release", action="store_true",
-                        help="only compare the worker with release 0.7.0")
+                        help="only compare the worker with the last release")
     parser.add_argument("--only-handler", action="store_true",
-                        help="measure only the worker with a handler")
+                        help="measure only a worker whose handler fails")
     parser.add_argument("--only-push", action="store_true",
                         help="measure only the pusher")
     parser.add_argument("--only-long-queue", action="store_true",

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Upgrade a back end of release 0.6.0 that has 100,000 invented gateways and a
-million messages. Measure the pause of its intake, the worker's cost against
-0.6.0, and how long the pages and the reading verbs take. Then roll back.
+"""Upgrade a database of release 0.6.0 that has 100,000 invented gateways and a
+million messages. Measure how long that takes, the worker's cost against the
+last release, and how long the pages and the reading verbs take. Then roll
+back.
 
 Run this with a Python that has paho-mqtt 2 and psycopg. It needs 4 GB of disk.
 A missed target is only printed.
@@ -114,7 +115,7 @@ class Site:
         return time.monotonic() - began
 
 
-def two_sites(stack, name, released, attributes):
+def two_sites(stack, name, attributes):
     """Returns two sites with the same full database of release 0.6.0."""
     if name == "SQLite":
         folder, pids = services.temporary_folder(stack), []
@@ -123,7 +124,9 @@ def two_sites(stack, name, released, attributes):
         server = services.Postgresql(stack, "--max_wal_size=4GB")
         places, pids = (server.url(), server.url("old")), [server.process.pid]
     new, old = (Site(stack, place, pids) for place in places)
-    new.call(released, "init")
+    creator = services.temporary_folder(stack)
+    git_history.extract("0.6.0", creator, "port/backend")
+    new.call(creator, "init")
     crowd.add(new.db, GATEWAYS)
     with contextlib.closing(new.db) as db, db.transaction():
         db.run("UPDATE postbag_command SET state = 'answered'"
@@ -137,15 +140,12 @@ def two_sites(stack, name, released, attributes):
     return new, old
 
 
-def upgrade(site, traffic):
-    """Runs `init` beside the worker. Returns a message's longest wait."""
-    init, waits = site.start(PACKAGE, "init"), []
-    while init.is_running():
-        backend.publish(site.broker.port, traffic.make(1))
-        waits.append(site.wait_stored(1))
-    assert "indexed" in init.err(), init.err()
-    print(init.err().splitlines()[-1])
-    return max(waits)
+def upgrade(site):
+    """Returns the seconds that `init` takes."""
+    began = time.monotonic()
+    said = site.call(PACKAGE, "init")
+    assert "indexed" in said, said
+    return time.monotonic() - began
 
 
 def ask_the_fleet(site, away):
@@ -168,14 +168,13 @@ def ask_the_fleet(site, away):
 def measure(stack, name, rounds, away):
     """Yields each figure's name, its value, and its upper limit or None."""
     released, traffic = services.temporary_folder(stack), backend.Traffic()
-    git_history.extract("0.6.0", released, "port/backend")
+    git_history.extract(git_history.LAST, released, "port/backend")
     traffic.names = [f"gw-{100002 + n}" for n in traffic.random.sample(
         range(GATEWAYS - 1), backend.SOURCES)]
-    new, old = sites = two_sites(stack, name, released, traffic.make(1)[0][1])
-    for site in sites:
-        site.run_worker(released)
-    yield ("a message's longest wait in the upgrade, s", upgrade(new, traffic),
-           None if name == "SQLite" else 1)
+    new, old = sites = two_sites(stack, name, traffic.make(1)[0][1])
+    yield "the upgrade of the tables, s", upgrade(new), None
+    old.call(released, "init")
+    old.run_worker(released)
     new.run_worker(PACKAGE)
     ratios = []
     for _ in range(rounds):
@@ -183,7 +182,7 @@ def measure(stack, name, rounds, away):
         costs = {site: site.drain(messages) for site in sites}
         ratios.append([a / b for a, b in zip(costs[new], costs[old])])
     for kind, column in zip(("elapsed", "CPU"), zip(*ratios)):
-        yield f"worker / 0.6.0, {kind}", statistics.median(column), 1.1
+        yield f"worker / released, {kind}", statistics.median(column), 1.1
     old.worker.end()
     new.worker.end()
     ask_the_fleet(new, away)

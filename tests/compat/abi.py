@@ -15,18 +15,20 @@ import headers
 ABIDIFF_FAILED = 3  # bits of its exit code; the others tell of changes
 
 
-def probe(include):
+def probe(include, left_out):
     found = headers.Declarations(include, *headers.paths(include))
     return "\n".join([
         *found.includes,
-        *(f"__typeof__({name}) *function_{name};" for name in found.functions),
+        *(f"__typeof__({name}) *function_{name};" for name in found.functions
+          if name not in left_out),
         *(f"{kind} {name} *{kind}_{name};" for kind, name in found.types), ""])
 
 
-def describe(include):
-    """The ABI of the headers in a folder, as XML."""
+def describe(include, left_out=()):
+    """The ABI of the headers in a folder, as XML, without the functions
+    `left_out`."""
     with tempfile.TemporaryDirectory() as work:
-        Path(work, "probe.c").write_text(probe(include), encoding="utf-8")
+        Path(work, "probe.c").write_text(probe(include, left_out), "utf-8")
         # Always gcc: another compiler has other words for the same types.
         subprocess.run(["gcc", "-g", "-shared", "-nostdlib", f"-I{include}",
                         "-o", "probe.so", "probe.c"], cwd=work, check=True)

@@ -1,20 +1,15 @@
 # SPDX-License-Identifier: MIT
-"""Runs a frozen copy of the back-end script of releases 0.2.0 and 0.3.0.
-
-The script was written for paho-mqtt 1.6. In paho-mqtt 2, Client() needs an
-extra first argument, which this wrapper supplies.
-"""
-import functools
+"""Runs the example back end of the last release."""
 import runpy
+import shutil
 import sys
+import tempfile
 from pathlib import Path
 
-import paho.mqtt.client as mqtt
+ARCHIVE, = Path(__file__).resolve().parent.glob("*/examples.tar.gz")
 
-FROZEN = Path(__file__).resolve().parent / "0.2.0" / "consumer"
-
-if hasattr(mqtt, "CallbackAPIVersion"):
-    mqtt.Client.__init__ = functools.partialmethod(
-        mqtt.Client.__init__, mqtt.CallbackAPIVersion.VERSION2)
-sys.path[0] = str(FROZEN)
-runpy.run_path(str(FROZEN / "consumer_sqlite.py"), run_name="__main__")
+# The tests kill this process, so the copy lies beside its database.
+copy = tempfile.mkdtemp(dir=Path(sys.argv[-1]).parent)
+shutil.unpack_archive(ARCHIVE, copy)
+sys.path[0] = f"{copy}/boards/host/examples/backend"
+runpy.run_path(f"{sys.path[0]}/consumer_sqlite.py", run_name="__main__")

@@ -21,7 +21,10 @@ class Declarations:
             if verb == "undef":
                 del self.macros[name]
         code = re.sub(r"^#.*", "", text, flags=re.MULTILINE)
-        self.functions = re.findall(r"\b(postbag_\w+)\((?!\*)", code)
+        # Programs use this macro, whichever version of the port it selects.
+        code = re.sub(r"postbag_linux_port_v\d+", "postbag_linux_port", code)
+        self.functions = sorted(
+            set(re.findall(r"\b(postbag_\w+)\((?!\*)", code)))
         self.typedefs = re.findall(r"\(\*(postbag_\w+)\)", code)
         self.types = re.findall(r"\b(struct|enum) (postbag_\w+)\s*\{", code)
         self.enum_bodies = [

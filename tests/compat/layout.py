@@ -10,9 +10,9 @@ declarations. The compiler computes both layouts, so the check works for every
 CPU.
 """
 import re
+import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
@@ -38,16 +38,11 @@ def declarations(compiler, folder):
 
 
 def released(compiler):
-    """Returns the preprocessed public headers of each release, by version."""
-    found = {}
-    for path in sorted(HERE.glob("*/include.tar.gz")):
-        with tempfile.TemporaryDirectory() as work, tarfile.open(path) as tar:
-            Path(work, "postbag").mkdir()
-            for member in filter(tarfile.TarInfo.isfile, tar):
-                Path(work, "postbag", Path(member.name).name).write_bytes(
-                    tar.extractfile(member).read())
-            found[path.parent.name] = declarations(compiler, work)
-    return found
+    """Returns the preprocessed public headers of the last release."""
+    path, = HERE.glob("*/include.tar.gz")
+    with tempfile.TemporaryDirectory() as work:
+        shutil.unpack_archive(path, work)
+        return declarations(compiler, Path(work, "include"))
 
 
 def field_names(body):
@@ -71,21 +66,21 @@ def structs(code):
     return found
 
 
-def assertions(version, code, current):
-    prefix = f"v{version.replace('.', '_')}_"
+def assertions(code, current):
+    prefix = "released_"
     yield re.sub(r"\b(?=postbag_|POSTBAG_)", prefix, code)
     for name, old_fields in structs(code).items():
         types = f"struct {prefix}{name}, struct {name}"
         for field in old_fields:
             yield (f'KEPT({types}, {field}, "{name}.{field} has another '
-                   f'offset or size than in {version}");')
+                   'offset or size than in the release");')
         for field in current[name]:
             if field not in old_fields and not field.startswith(FILLER):
                 yield (f'ADDED({types}, {field}, "{name}.{field} lies within '
-                       f'the struct of {version}; see docs/contributing.md");')
+                       'the released struct; see docs/contributing.md");')
 
 
-def source(compiler, folder, releases):
+def source(compiler, folder, released_code):
     current = structs(declarations(compiler, folder))
     lines = [includes(folder), """#include <stddef.h>
 #define KEPT(old, new, field, text) _Static_assert( \\
@@ -93,8 +88,7 @@ def source(compiler, folder, releases):
     sizeof(((new *)0)->field) == sizeof(((old *)0)->field), text)
 #define ADDED(old, new, field, text) \\
     _Static_assert(offsetof(new, field) >= sizeof(old), text)"""]
-    for version, code in releases.items():
-        lines += assertions(version, code, current)
+    lines += assertions(released_code, current)
     return "\n".join(lines) + "\n"
 
 

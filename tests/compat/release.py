@@ -2,27 +2,28 @@
 """Finds the saved files of past releases. Also defines a base class for tests
 that work on copies of those releases' databases.
 
+Each release's folder has its databases and dumps, its configurations, and
+samples of what its relay sent. Only the folder of the last release also has
+programs, and lists of the names that its manual shows.
+
 To freeze a release, that is, to save its files for these tests:
 
 1. Create a folder for the release. Use the release's own build to produce
    these files in it:
-   - include.tar.gz, with its headers.
-   - firmware.c, which uses the release's new functions.
-   - Lists (*.txt), databases and wire samples. Save only what the release
-     added, because the tests combine the files of all releases. Each database
-     and sample needs a name that no other release uses.
-   - The folder `client`, with its clients in libraries.tar.gz, and a program
-     for each.
-   - The folder `backend`, as test_backend.py describes, if the back end stores
-     something new.
-   - The files that `postbag setup` writes, as test_setup.py describes.
-   - starter.tar.gz, with boards/starter.
-2. Add the release to the tests:
-   - Name it in CMakeLists.txt, test_firmware.py and test_headers.py.
-   - Add its commit to support/git_history.py.
-   - Add cases to test_state.py, test_backend.py and test_upgrade.py.
-   - In test_rollback.py, add the cases that it introduced to EARLIER.
-3. Raise the version number in the top CMakeLists.txt, postbag.h and port/.
+   - A database for each new kind of stored state, as test_databases.py and
+     test_backend.py describe, and the samples in wire.json. Each file needs a
+     name that no other release uses.
+   - The files that `postbag setup` writes, as test_setup.py describes, and the
+     other shipped configurations in `shipped`.
+   - include.tar.gz, examples.tar.gz and starter.tar.gz, by `git archive`.
+   - client/libraries.tar.gz, with postbag.py and postbag.js.
+   - symbols.txt, with what the shared libraries export.
+2. Move the other programs and lists there from the previous release's folder,
+   and delete that folder's archives. Add the names that are new. Remove those
+   in breaks.py, apply its steps, and empty it.
+3. Add the release to support/git_history.py and CMakeLists.txt, and add its
+   cases to test_state.py, test_setup.py, test_backend.py and test_upgrade.py.
+4. Raise the version number in the top CMakeLists.txt, postbag.h and port/.
    Otherwise later builds would report the released version.
 """
 import json
@@ -34,40 +35,34 @@ from contextlib import closing
 from pathlib import Path
 
 import rig
+from git_history import COMMITS, LAST
 
 HERE = Path(__file__).resolve().parent
 INCLUDE = HERE.parent.parent / "include"
 BUILD = Path(os.environ["POSTBAG_COMPAT_BUILD"])
-RELEASES = sorted((path.parent.name for path in HERE.glob("*/include.tar.gz")),
-                  key=lambda name: [int(part) for part in name.split(".")])
+FROZEN = HERE / LAST
+RELEASED_INCLUDE = BUILD / "include"
 
 
-def include(version):
-    """The folder with a release's headers."""
-    return BUILD / version / "include"
+def firmware(name, headers="released"):
+    """Returns the path of a program in the last release's folder `firmware`,
+    as built with the "released" or the "current" headers."""
+    return BUILD / f"{name}_{headers}"
 
 
-def firmware(version, headers):
-    """Returns the path of the test firmware of release `version`. `headers`
-    names the release whose headers it was built with, or is "current" for
-    today's headers."""
-    return BUILD / version / f"firmware_{headers}"
-
-
-def files(pattern, only=None):
+def files(pattern):
     """Returns the files that match `pattern` in the folder of each release,
-    oldest release first. `only` limits the search to one release."""
-    found = [path for version in ([only] if only else RELEASES)
+    oldest release first."""
+    found = [path for version in COMMITS
              for path in sorted((HERE / version).glob(pattern))]
     assert found, f"no release has {pattern}"
     return found
 
 
-def lines(name, only=None):
-    """Returns the lines of the file `name` of each release, or of the release
-    `only`. Empty lines and comments are left out."""
-    found = [line for path in files(name, only)
-             for line in path.read_text("utf-8").splitlines()
+def lines(name):
+    """Returns the lines of one of the last release's lists. Empty lines and
+    comments are left out."""
+    found = [line for line in (FROZEN / name).read_text("utf-8").splitlines()
              if line and not line.startswith("#")]
     assert found, f"{name} is empty"
     return found

@@ -1,16 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Builds the programs of earlier releases, and provides a base class for tests
-that run them.
-
-The sources come from the git history. The builds are kept in the current build
-folder, so that all tests share them. Building release 0.1.0 needs libinih-dev.
+"""Finds the programs of earlier releases, which come from the git history, and
+provides a base class for tests that run them.
 
 To skip building the last release's `postbag` command, set
 POSTBAG_RELEASE_COMMAND to the path of an existing one.
 """
-import contextlib
-import fcntl
-import functools
 import os
 import subprocess
 import sys
@@ -20,50 +14,37 @@ import git_history
 import release
 import rig
 import test_receipts
-from git_history import COMMITS, LAST
+from git_history import LAST
 
 
-@contextlib.contextmanager
-def locked(version):
-    """Locks the release's folder, which parallel tests share."""
-    with open(release.BUILD / version / "lock", "wb") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
-
-
-@functools.lru_cache(maxsize=None)
-def source(version):
-    """Extracts a release's sources from the git history, and returns their
-    folder. If the commit is missing, all tests of the file are skipped."""
-    folder = release.BUILD / version / COMMITS[version]
+def source(version=LAST):
+    """Returns the folder of a release's sources. If the commit is missing, all
+    tests of the file are skipped."""
     try:
-        with locked(version):
-            git_history.extract(version, folder)
+        return git_history.checkout(version)
     except unittest.SkipTest as reason:
         print(f"skipped: {reason}")
         sys.exit(77)
-    return folder
 
 
-@functools.lru_cache(maxsize=None)
 def program(version, target, name=None):
     """Builds a CMake target of a release, and returns the program's path."""
     rig.need("cmake")
-    build = source(version) / "build"
-    with locked(version):
-        subprocess.run(
-            ["cmake", "-S", build.parent, "-B", build, "-DPOSTBAG_TESTS=OFF",
-             "-DCMAKE_BUILD_TYPE=Debug"], check=True)
-        subprocess.run(["cmake", "--build", build, "-j", str(os.cpu_count()),
-                        "--target", target], check=True)
-    return str(build / "bin" / (name or target))
+    source(version)
+    return str(git_history.built(version, target) / "bin" / (name or target))
 
 
-def command(version):
+def command(version=LAST):
     """Returns the path of a release's `postbag` command, and builds the
     command if necessary."""
     given = version == LAST and os.environ.get("POSTBAG_RELEASE_COMMAND")
     return given or program(version, "postbag_cli", "postbag")
+
+
+def backend(version=LAST):
+    """Returns the words that start a release's `postbag-backend`."""
+    return ["env", "-C", source(version) / "port/backend", sys.executable,
+            "-B", "-m", "postbag_backend"]
 
 
 def only_in_proof(*classes):

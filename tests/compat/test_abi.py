@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Functions, structs and enums are laid out as in each release."""
+"""Functions, structs and enums are laid out as in the last release."""
 import functools
 import shutil
 import tempfile
@@ -7,35 +7,36 @@ import unittest
 from pathlib import Path
 
 import abi
+import breaks
 import release
 
-# The comparison itself is tested on the headers of this release.
-EDITED = "0.1.0"
 OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
-APPENDED = ("postbag.h", OPTIONS, OPTIONS + "const char *later;\n")
+LAST = "uint32_t reserved_2;"
+APPENDED = ("postbag.h", LAST, LAST + "const char *later;")
 FUNCTION = "POSTBAG_API const char *postbag_error_name(int code);\n"
 COMPATIBLE = [
     APPENDED,
-    ("error.h", FUNCTION, FUNCTION + "int postbag_later(void);\n"),
-    ("error.h", "X(EBUSY,", 'X(ELATER, -199, "") X(EBUSY,'),
+    ("postbag.h", FUNCTION, FUNCTION + "int postbag_later(void);\n"),
+    ("postbag.h", "X(EBUSY,", 'X(ELATER, -199, "") X(EBUSY,'),
 ]
 # The edits of each comparison, by what its report must name.
 BREAKING = [{
     "earlier": [("postbag.h", OPTIONS, "const char *earlier;\n" + OPTIONS)],
-    "postbag_fault": [("error.h", "text[200];", "text[200]; int later;")],
-    "POSTBAG_EBUSY": [("error.h", "EBUSY, -201", "EBUSY, -299")],
-    "postbag_error_name": [("error.h", FUNCTION, "")],
+    "postbag_fault": [("postbag.h", "text[200];", "text[200]; int later;")],
+    "POSTBAG_EBUSY": [("postbag.h", "EBUSY, -201", "EBUSY, -299")],
+    "postbag_error_name": [("postbag.h", FUNCTION, "")],
 }, {
     "log_ctx": [APPENDED, ("postbag.h", "void *log_ctx;", "int log_ctx;")],
-    "postbag_error_text": [("error.h", "_text(int code", "_text(double code")],
-    "cause": [("error.h", "int code; ", "int cause, code;"),
-              ("error.h", "int cause;", "")],
+    "postbag_error_text": [
+        ("postbag.h", "_text(int code", "_text(double code")],
+    "cause": [("postbag.h", "int code; ", "int cause, code;"),
+              ("postbag.h", "int cause;", "")],
 }]
 
 
 @functools.cache
-def baseline(version):
-    return abi.describe(release.include(version))
+def baseline():
+    return abi.describe(release.RELEASED_INCLUDE, breaks.REMOVED)
 
 
 def edited(headers, edits):
@@ -52,26 +53,19 @@ def edited(headers, edits):
 
 class Abi(unittest.TestCase):
     def test_current_headers_keep_the_released_abi(self):
-        current = abi.describe(release.INCLUDE)
-        for version in release.RELEASES:
-            found = abi.breaks(baseline(version), current)
-            if found:
-                self.fail(f"The ABI of {version} changed. Undo that: add a "
-                          "function instead, or a field at the end of a "
-                          f"struct that has struct_size.\n{found}")
+        found = abi.breaks(baseline(), abi.describe(release.INCLUDE))
+        self.assertFalse(found, "The ABI changed. Undo that: add a function"
+                         " instead, or a field at the end of a struct that has"
+                         f" struct_size.\n{found}")
 
-    def test_changed_field_in_current_headers_fails_for_each_release(self):
+    def test_changed_field_in_current_headers_fails(self):
         current = edited(release.INCLUDE,
                          [("postbag.h", "void *log_ctx;", "int log_ctx;")])
-        for version in release.RELEASES:
-            with self.subTest(version):
-                self.assertIn("log_ctx",
-                              abi.breaks(baseline(version), current))
+        self.assertIn("log_ctx", abi.breaks(baseline(), current))
 
     def breaks(self, edits):
         """What the comparison says of the released headers, so edited."""
-        return abi.breaks(baseline(EDITED),
-                          edited(release.include(EDITED), edits))
+        return abi.breaks(baseline(), edited(release.RELEASED_INCLUDE, edits))
 
     def test_abi_that_grows_passes(self):
         self.assertEqual(self.breaks(COMPATIBLE), "")

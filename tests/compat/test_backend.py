@@ -35,6 +35,15 @@ ten readings of each.
 
 0.9.0 has the same recovery, but gw2 was dismissed. Its own `note_pauses` has
 stored pauses for ten more minutes, without a real overload.
+
+In 0.11.0, the worker and gw1 were killed while their link stalled. The gateway
+has the readings 0 to 5, of which three have arrived, and gw2 reports a loss.
+
+  withdrawn  is a command that gw1 has withdrawn.
+  lost       never arrived, and its withdrawal waits. Its deadline was lowered.
+  resent     never arrived, and still waits.
+
+The lists in the last release's folder have the results for each database.
 """
 import contextlib
 import functools
@@ -57,6 +66,7 @@ import release
 import released
 import rig
 import test_cli
+import test_setup
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
 import backend  # noqa: E402
@@ -64,6 +74,7 @@ import psycopg  # noqa: E402
 from postbag_backend.cli import arguments  # noqa: E402
 
 PROGRAM = [sys.executable, "-B", "-m", "postbag_backend"]
+HANDLERS = release.FROZEN / "backend"
 GATEWAY = {
     "client_id": "gw1", "source": "/gateways/gw1", "receipt_s": 1,
     "receipt_topic": "gw/gw1/receipts", "health_topic": "gw/gw1/health",
@@ -143,13 +154,11 @@ class Tests:
         self.frozen = release.HERE / self.version / "backend"
         self.load()
         self.env = {"POSTBAG_BACKEND_DB": self.place,
-                    "PYTHONPATH": f"{backend.PACKAGE}:{self.frozen}"}
+                    "PYTHONPATH": f"{backend.PACKAGE}:{HANDLERS}"}
 
     def lines(self, name):
-        """Returns the expected results in the file `name`, as lines. The
-        results depend on the rows in the database under test. So they are read
-        only from the release that created this database."""
-        return release.lines(f"backend/{name}", self.version)
+        """Returns the results in the list `name` for this database."""
+        return test_cli.groups(f"backend/{name}")[self.version]
 
     def rows(self, sql):
         with contextlib.closing(self.connect()) as db:
@@ -198,9 +207,9 @@ class Tests:
         self.output("init")
 
     def roll_back(self):
-        """Makes later workers and verbs those of the release."""
+        """Makes later workers and verbs those of the last release."""
         self.env["PYTHONPATH"] = old = os.path.join(self.folder, "old")
-        git_history.extract(self.version, old, "port/backend")
+        git_history.extract(released.LAST, old, "port/backend")
 
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(
@@ -221,7 +230,11 @@ class Tests:
 
     def test_released_json_keys_and_metrics_are_still_printed(self):
         self.renew("postbag_gateway", "unprotected_ms")  # It lasts a day.
-        lists = test_cli.groups("backend/json-keys.txt", self.version)
+        self.output("init")
+        lists = {heading.split(" ", 1)[1]: keys for heading, keys
+                 in test_cli.groups("backend/json-keys.txt").items()
+                 if heading.split()[0] == self.version}
+        self.assertTrue(lists)
         for line, keys in lists.items():
             self.assert_kept(keys,
                              test_cli.json_keys(json.loads(self.output(line))))
@@ -249,7 +262,7 @@ class Sqlite:
                                          Path(self.folder, "backend.db")))
 
     def seal(self):
-        """Writes the seal that 0.9.0 would have written for this copy."""
+        """Writes the release's seal for this copy."""
         witness = Path(self.place + "-seal")
         witness.touch()
         times = witness.stat()
@@ -261,6 +274,7 @@ class Sqlite:
         return sqlite3.connect(self.place)
 
     def test_released_exit_codes_are_unchanged(self):
+        self.output("init")
         for item in self.lines("exit-codes.txt"):
             code, line = item.split(" ", 1)
             done = self.call(line)
@@ -287,7 +301,7 @@ class Postgresql:
             (self.frozen / "postgresql.sql").read_text("utf-8"))
 
     def seal(self):
-        """Writes the seal that 0.9.0 would have written for this copy."""
+        """Writes the release's seal for this copy."""
         with self.connect() as db:
             db.execute("""UPDATE postbag_seal SET seal = concat_ws(' ',
               txid_current(), CAST(to_regclass('postbag_mark') AS oid), oid)
@@ -337,6 +351,7 @@ class Tests040(Tests):
     def test_handler_written_for_a_release_can_retry_its_dead_letters(self):
         (attributes,), = self.rows("SELECT CAST(attributes AS text)"
                                    " FROM postbag_dead WHERE NOT malformed")
+        self.output("init")
         self.output("dead retry --all")
         worker = self.start_worker("--handler", "handler:record")
         rig.wait_for(
@@ -372,6 +387,7 @@ class Tests050(Tests040):
 
     def test_upgrade_keeps_the_seen_ids_key_versions_and_pending_retries(self):
         before = self.audited()
+        self.output("init")
         self.output("dead retry 1 --consumer audit")
         self.start_other_consumers()
         rig.wait_for(lambda: len(self.audited()) >= len(before) + 2,
@@ -403,7 +419,7 @@ class Tests050(Tests040):
             ["eco", "versioned", "7", "c1"])
 
         rig.wait_for(lambda: get(port, "/ready")[0] == 200, "the probe")
-        self.assert_kept(self.lines("metrics-worker.txt"),
+        self.assert_kept(release.lines("backend/metrics-worker.txt"),
                          test_cli.metrics(get(port, "/metrics")[1]))
 
 
@@ -566,7 +582,7 @@ class Tests070(RemoteTests):
 
 class Sqlite070(Tests070, Sqlite, test_cli.Case):
     def test_released_unit_test_of_a_handler_passes(self):
-        subprocess.run([sys.executable, "-B", self.frozen / "handler.py"],
+        subprocess.run([sys.executable, "-B", HANDLERS / "handler_test.py"],
                        env={**os.environ, **self.env}, check=True)
 
 
@@ -574,14 +590,14 @@ class Postgresql070(Tests070, Postgresql, test_cli.Case):
     pass
 
 
-class Tests080(RemoteTests):
-    version = "0.8.0"
+class KilledTests(RemoteTests):
+    """For the databases of a worker that was killed."""
     # These times are on the clocks of the frozen gateways.
     UNSHIFTED = ("since_ms", "report_ms", "purged_before_ms")
 
     def load(self):
         """Shifts the server's times, so that the worker was killed a minute
-        ago. Otherwise the recovery would expire after a week."""
+        ago. Otherwise its unfinished work would expire after a week."""
         super().load()
         (killed_ms,), = self.rows("SELECT heartbeat_ms FROM postbag_answering")
         shift_ms = int(time.time() - 60) * 1000 - killed_ms
@@ -591,6 +607,10 @@ class Tests080(RemoteTests):
                     # A smaller value is a duration, or 0 for "never".
                     db.execute(f"UPDATE {table} SET {column} = {column} +"
                                f" {shift_ms} WHERE {column} > 1e12")
+
+
+class Tests080(KilledTests):
+    version = "0.8.0"
 
     def resume_gateway(self, name):
         """Starts a frozen gateway, and waits until its resend is done."""
@@ -692,9 +712,56 @@ class Postgresql090(Tests090, Postgresql, test_cli.Case):
     pass
 
 
+class Tests0110(KilledTests):
+    version = "0.11.0"
+    STATES = "SELECT id, state FROM postbag_command WHERE id NOT LIKE 'probe%'"
+
+    def load(self):
+        super().load()
+        self.seal()
+
+    def test_open_withdrawal_and_command_finish_after_an_upgrade(self):
+        self.start_worker()
+        sent = json.loads(self.output("commands --id lost -o json"))[0]
+        self.assertGreater(sent["deadline_ms"], time.time() * 1000)
+        shutil.copyfile(self.frozen / f"{self.name}-gateway.db", self.db_path)
+        self.pass_for_original()
+        self.install("setup-remote.ini",
+                     ("uri = .*", f"uri = {self.mosquitto.uri()}"),
+                     ("start_jitter_ms = 5s", "start_jitter_ms = 1"),
+                     ("keep_s = 7d", "keep_rows = 99\ninbox_keep_s = 3650d"),
+                     ("receipt_s = 1m", "receipt_s = 1"),
+                     ("(filter = .*cmd/#)", r"\1\nexec = printenv POSTBAG_ID"))
+        self.keep(rig.Process(self.folder, "relay",
+                              [rig.COMMAND, "relay", "--config", self.ini]))
+        rig.wait_for(lambda: dict(self.rows(self.STATES)) == {
+            "withdrawn": "expired", "lost": "expired", "resent": "answered"
+        } and len(self.readings()) >= 6, "all is finished", interval=.05)
+        self.assertCountEqual(self.readings(), range(6))
+
+        replies = self.subscriber(self.mosquitto, topic="gw/gw1/res/late")
+        for name in "withdrawn", "lost":
+            self.publish(self.mosquitto, "gw/gw1/cmd/open", "", *(
+                word for one in (f"user-property id {name}",
+                                 "user-property source postbag-backend",
+                                 "response-topic gw/gw1/res/late")
+                for word in ("-D", "publish", *one.split())))
+        rig.wait_for(lambda: len(replies.messages()) >= 2, "two replies")
+        self.assertEqual([one.property("status") for one
+                          in replies.messages()], 2 * ["expired"])
+
+
+class Sqlite0110(Tests0110, Sqlite, test_setup.Case):
+    suffix = "-0110"
+
+
+class Postgresql0110(Tests0110, Postgresql, test_setup.Case):
+    suffix = "-0110"
+
+
 load_tests = released.only_in_proof(
     Postgresql040, Postgresql050, Postgresql060, Postgresql070, Postgresql080,
-    Postgresql090)
+    Postgresql090, Postgresql0110)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

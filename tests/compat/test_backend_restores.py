@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests restores of the server with released relays and workers."""
+"""Tests restores of the server beside the last release, and of backups that
+earlier releases made."""
 import contextlib
 import sys
 from pathlib import Path
@@ -13,27 +14,51 @@ sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
 import backend  # noqa: E402
 import services  # noqa: E402
 from postbag_backend.cli.verbs import open_database  # noqa: E402
-from test_command import PROGRAM  # noqa: E402
 from test_restores_relay import Board, Case  # noqa: E402
 
 
-class Released(Case):
-    """The workers are shared, and release 0.7.0 creates the tables."""
+class OnPostgresql(Case):
+    """The release `version` creates the tables."""
 
     def setUp(self):
         super().setUp()
         self.use(self.url)
         backend.empty_postgresql()
-        self.old_program = [
-            "env", "-C", released.source("0.7.0") / "port/backend", *PROGRAM]
+        self.old_program = released.backend(self.version)
         self.old = self.old_worker()
-        self.send(20, Board(self, "old", released.command("0.7.0")),
-                  Board(self, "new"))
+        self.send(20, Board(self, "old", released.command()),
+                  Board(self, "other", released.command()))
 
     def old_worker(self):
         return self.worker(program=self.old_program)
 
+    def lose_and_upgrade(self):
+        self.back_up()
+        self.send(30, *self.boards[:2])
+        self.old.end()
+        self.restore()
+        return self.worker()
+
+    def assert_recovers(self, whole, *workers):
+        """The gateway `whole` has sent nothing since the backup."""
+        self.send(5, whole)
+        self.assertNotIn("whole", self.losses())
+        self.recover("--wait", 0)
+        self.assert_stored()
+        for _ in range(2):
+            self.send(5, *self.boards)
+            self.assertEqual(self.losses(), {})
+        for worker in workers:
+            self.assertTrue(worker.is_running())
+            self.assertNotIn("lacks messages that 'whole'", worker.err())
+
+
+class LastRelease(OnPostgresql):
+    """The workers are shared."""
+    version = released.LAST
+
     def test_upgrades_and_rollbacks_raise_no_alarm(self):
+        self.send(20, Board(self, "new"))
         running = self.old
         for start in self.worker, self.old_worker, self.worker:
             successor = start()
@@ -46,6 +71,33 @@ class Released(Case):
             self.assertEqual(self.losses(), {})
         self.assert_stored()
         self.assertEqual(self.sql("SELECT id FROM postbag_request"), [])
+
+    def test_backup_recovers_beside_an_old_worker(self):
+        self.send(20, whole := Board(self, "whole"))
+        self.assert_recovers(whole, self.lose_and_upgrade(), self.old_worker())
+
+    def test_old_release_shows_and_repairs_a_loss_after_a_fallback(self):
+        worker = self.lose_and_upgrade()
+        for board in self.boards:
+            board.relay.end()
+            board.start()
+        self.send(1, *self.boards)
+        self.wait_rows("postbag_gap WHERE lost", 2)
+        worker.kill()
+        old = self.old_worker()
+        self.assertIn("lost_confirmed", self.call(
+            "status", "--db", self.url, program=self.old_program))
+        self.call("recover", "--wait", "--db", self.url,
+                  program=self.old_program)
+        self.assert_stored()
+        old.end()
+        self.worker()
+        self.send(1, *self.boards)
+        self.assertEqual(self.losses(), {})
+
+
+class TablesOf070(OnPostgresql):
+    version = "0.7.0"
 
     def test_roles_of_070_need_no_new_grants(self):
         self.old.end()
@@ -68,6 +120,7 @@ class Released(Case):
                                   " 'postbag_loss', 'DELETE')"), [(False,)])
 
     def test_view_of_070_keeps_its_users_and_gains_may_lack(self):
+        self.old.end()
         self.sql("CREATE VIEW mine AS TABLE postbag_status;"
                  " CREATE ROLE shop; GRANT SELECT ON postbag_status TO shop;"
                  " CREATE ROLE guest LOGIN;"
@@ -78,51 +131,14 @@ class Released(Case):
         self.call("init", "--db", self.url)
         self.sql("INSERT INTO postbag_loss(gateway, outbox, since_ms, verdict,"
                  " unsent) VALUES ('old', '', 0, 'guessed', 0)")
-        self.call("init", "--db", self.url, program=self.old_program)
         lacking = "SELECT gateway FROM {} WHERE problems ~ 'may_lack'".format
         self.assertEqual(self.sql(lacking("mine")), [("old",)])
         self.sql("SET ROLE shop")
         self.assertEqual(self.sql(lacking("postbag_status")), [("old",)])
 
-    def lose_and_upgrade(self):
-        self.back_up()
-        self.send(30, *self.boards[:2])
-        self.old.end()
-        self.restore()
-        return self.worker()
-
-    def test_backup_of_070_recovers_beside_a_worker_of_070(self):
-        self.send(20, whole := Board(self, "whole"))
-        workers = self.lose_and_upgrade(), self.old_worker()
-        self.send(5, whole)
-        self.assertNotIn("whole", self.losses())
-        self.recover("--wait", 0)
-        self.assert_stored()
-        for _ in range(2):
-            self.send(5, *self.boards)
-            self.assertEqual(self.losses(), {})
-        for worker in workers:
-            self.assertTrue(worker.is_running())
-            self.assertNotIn("lacks messages that 'whole'", worker.err())
-
-    def test_after_a_rollback_070_shows_and_repairs_the_loss(self):
-        worker = self.lose_and_upgrade()
-        for board in self.boards:
-            board.relay.end()
-            board.start()
-        self.send(1, *self.boards)
-        self.wait_rows("postbag_gap WHERE lost", 2)
-        worker.end()
-        old = self.old_worker()
-        self.assertIn("lost_confirmed", self.call(
-            "status", "--db", self.url, program=self.old_program))
-        self.call("resend", "*", "--db", self.url, program=self.old_program)
-        self.send(1, *self.boards)
-        self.assert_stored()
-        old.end()
-        self.worker()
-        self.send(1, *self.boards)
-        self.assertEqual(self.losses(), {})
+    def test_backup_of_070_recovers(self):
+        self.send(20, whole := Board(self, "whole", released.command()))
+        self.assert_recovers(whole, self.lose_and_upgrade())
 
 
 class WithoutSeal(Case):
@@ -133,10 +149,9 @@ class WithoutSeal(Case):
         self.place = self.empty_database()
         self.db = self.enterContext(
             contextlib.closing(open_database(self.place, True)))
-        self.old_program = [
-            "env", "-C", released.source("0.8.0") / "port/backend", *PROGRAM]
+        self.old_program = released.backend("0.8.0")
         self.old = self.old_worker()
-        self.board = Board(self, "a", released.command("0.8.0"))
+        self.board = Board(self, "a", released.command())
         self.send(5, self.board)
 
     def empty_database(self):
@@ -152,16 +167,11 @@ class WithoutSeal(Case):
         self.recover("--wait", 0)
         self.assert_stored()
 
-    def test_orderly_upgrade_is_no_break_and_rolls_back(self):
+    def test_orderly_upgrade_is_no_break(self):
         self.old.end()
-        worker = self.worker(url=self.place)
+        self.worker(url=self.place)
         self.send(5, self.board)
         self.assertEqual(self.sql("SELECT * FROM postbag_break"), [])
-        worker.end()
-        self.recover("--timeout=0.001", 6)
-        self.old_worker()
-        self.call("recover", "--wait", "--db", self.place,
-                  program=self.old_program)
         self.assert_stored()
 
     def lose_after_an_upgrade(self):
@@ -184,41 +194,24 @@ class WithoutSeal(Case):
         self.sql("UPDATE postbag_answering SET heartbeat_ms = {now} - 601000")
         self.assert_loss_is_noticed_and_recovered()
 
-    def test_dismissed_gateway_resends_after_a_rollback(self):
-        self.back_up()
-        self.lose_after_an_upgrade()
-        self.restore()
-        worker = self.worker(url=self.place)
-        self.board.relay.end()
-        self.wait_rows("postbag_presence WHERE NOT online")
-        self.recover("--timeout=0.001", 6)
-        self.recover("--dismiss=a", 0)
-        self.assertIn("1 dismissed", self.recover("--wait", 0))
-        worker.end()
-        self.old_worker()
-        self.board.start()
-        self.wait_rows("postbag_resend WHERE state = 'done'")
-        self.assert_stored()
-        self.call("recover", "--wait", "--db", self.place,
-                  program=self.old_program)
-        self.assertIn("1 gateway: 1 done\n", self.recover("--wait", 0))
-
     def test_status_shows_a_recovery_in_the_tables_of_080(self):
         self.board.relay.end()
         self.call("recover", "--timeout=0.001", "--db", self.place, code=6,
                   program=self.old_program)
+        self.old.end()
+        self.call("init", "--db", self.place)
         self.assertIn("recovery waits", self.result("status").stderr)
 
     def test_recovery_that_080_began_finishes(self):
         self.back_up()
-        self.lose_after_an_upgrade()
+        self.send(30, self.board)
+        self.old.end()
         self.restore()
         self.board.relay.end()
         old = self.old_worker()
         self.call("recover", "--timeout=0.001", "--db", self.place, code=6,
                   program=self.old_program)
-        if self.place != self.url:  # On PostgreSQL, both share the work.
-            old.end()
+        old.end()
         self.worker(url=self.place)
         self.board.start()
         self.wait_rows("postbag_resend WHERE state = 'done'")

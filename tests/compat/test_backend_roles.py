@@ -15,8 +15,7 @@ from test_command import PROGRAM  # noqa: E402
 class Released(workers.Case):
     def setUp(self):
         super().setUp()
-        self.old = ["env", "-C", released.source("0.7.0") / "port/backend",
-                    *PROGRAM]
+        self.old = released.backend("0.7.0")
         self.call("init", "--db", self.url, program=self.old)
 
     def role(self, name, **tables):

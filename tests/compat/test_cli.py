@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Scripts written for a released `postbag` command keep working.
 
-Each release has lists of its subcommands, flags, JSON keys and so on.  The
+The last release has lists of its subcommands, flags, JSON keys and so on.  The
 tests check them by running today's command, never by reading its help. A test
 fails if an item was removed or renamed, or has changed its type.  New items
 are allowed.
@@ -11,6 +11,7 @@ import os
 import re
 from pathlib import Path
 
+import breaks
 import release
 import rig
 
@@ -18,12 +19,11 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
               list: "array", dict: "object"}
 
 
-def groups(name, only=None):
-    """Reads the file called `name` of each release. Such a file has headings,
-    each followed by indented items. Returns a dict that maps each heading to
-    its items."""
+def groups(name):
+    """Reads a list that has headings, each followed by indented items. Returns
+    a dict that maps each heading to its items."""
     found = {}
-    for line in release.lines(name, only):
+    for line in release.lines(name):
         if not line.startswith(" "):
             items = found.setdefault(line, [])
         else:
@@ -83,6 +83,8 @@ class Input(Case):
         self.assertFalse(self.accepts("no-such-command"))
         self.assertFalse(self.accepts("put --no-such-flag"))
         for command, flags in groups("flags.txt").items():
+            flags = [flag for flag in flags
+                     if f"{command} {flag}" not in breaks.REMOVED]
             with self.subTest(command):
                 # Pass all flags in one call. If that fails, pass them one at a
                 # time to find the rejected ones.
@@ -120,6 +122,8 @@ class ExitCodes(Case):
     def check(self, situation, env=None):
         for item in groups("exit-codes.txt")[situation]:
             code, line = item.split(" ", 1)
+            for old, new in breaks.COMMAND_EDITS.items():
+                line = line.replace(old, new)
             with self.subTest(line):
                 done = self.command_line(line, env)
                 self.assertEqual(done.returncode, int(code), done.stderr)

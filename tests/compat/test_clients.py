@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""Tests that programs written for a released Python or Node client still work.
+"""Tests that programs written for the last release's Python or Node client
+still work.
 
 Each program runs twice: with the released client library, and with today's. It
 works on a copy of the released database replies.db, which today's relay has
 drained first.  The program checks the results of its own calls.
 
 The relay then sends the program's messages.  They must match those that the
-released relay sent, which are listed in client/sent.json.
+released relay sent, which are listed in the JSON file of the same name.
 """
 import json
 import os
@@ -52,21 +53,21 @@ class Clients(release.Case):
                  *map(one.property, PROPERTIES)]
                 for one in listener.messages()[:-1]]
 
-    def check(self, interpreter, name, current):
-        for program in release.files(f"client/{name}"):
-            expected = json.loads(program.with_name("sent.json").read_bytes())
-            old = os.path.join(self.folder, program.parents[1].name)
-            shutil.unpack_archive(program.with_name("libraries.tar.gz"), old)
+    def check(self, interpreter, pattern, current):
+        old = os.path.join(self.folder, "old")
+        shutil.unpack_archive(release.FROZEN / "client/libraries.tar.gz", old)
+        for program in release.files(f"client/{pattern}"):
+            expected = json.loads(program.with_suffix(".json").read_bytes())
             for client in (old, current):
                 with self.subTest(program=program, client=client):
                     self.assertCountEqual(
                         self.sent(interpreter, program, client), expected)
 
     def test_released_python_program_works_with_old_and_new_client(self):
-        self.check(sys.executable, "app.py", PORT / "python")
+        self.check(sys.executable, "*.py", PORT / "python")
 
     def test_released_node_program_works_with_old_and_new_client(self):
-        self.check("node", "app.js", PORT / "node")
+        self.check("node", "*.js", PORT / "node")
 
 
 if __name__ == "__main__":

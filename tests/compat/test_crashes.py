@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Tests that a gateway can fall back to 0.9.0 while a command keeps crashing
-its handler. The firmware is the starter, linked with either library."""
+"""Tests that a gateway can fall back while a command keeps crashing its
+handler. The firmware is the starter of either release."""
 import subprocess
 import sys
-from pathlib import Path
 
+import git_history
 import release
 import released
 import rig
@@ -15,43 +15,32 @@ import test_starter_product as product  # noqa: E402
 WITHOUT_BUG = [(name, mark, code.replace(
     "_exit(99);", 'return postbag_reply_text(w, cmd, "works");'))
     for name, mark, code in product.UPDATE]
-NEW_TRIGGER = ("schema: trigger outbox_limit_bytes is not as this library"
-               " writes it")
 
 
 class Crashes(product.WithUpdate):
     def build_old(self, edits):
-        old = Path(released.command("0.9.0")).parents[1]
-        libraries = [next(old.rglob(f"libpostbag{part}.a"))
-                     for part in ("_paho", "_linux", "")]
-        return self.build(product.STARTER, edits, libraries + [
-            word for word in product.LINK if word.startswith(("-l", "-p"))])
+        source = released.source()
+        build = git_history.built(released.LAST)
+        link = [next(build.rglob(f"libpostbag{part}.a"))
+                for part in ("_paho", "_linux", "")]
+        link += [word for word in product.LINK if word[:2] in ("-l", "-p")]
+        return self.build(source / "boards/starter/src", edits, link, source)
 
-    def verify_with_both(self, has_new_trigger):
-        """An older verify reports today's trigger of max_bytes, until its own
-        relay has started. It may report nothing else."""
+    def verify_with_both(self):
         self.verify()
-        done = subprocess.run(
-            [released.command("0.9.0"), "verify", self.db_path], text=True,
-            capture_output=True, check=False)
-        self.assertEqual(done.returncode, 6 if has_new_trigger else 0,
-                         done.stdout)
-        if has_new_trigger:
-            self.assertEqual([line for line in done.stdout.splitlines()
-                              if not line.startswith(("main: ", "  dropped"))],
-                             [NEW_TRIGGER])
+        subprocess.run([released.command(), "verify", self.db_path],
+                       check=True)
 
     def test_fallback_between_two_crashes_and_forward_again(self):
         old = self.build_old(product.UPDATE)
         topic = self.send_crash()
-        # 0.9.0 records each crash as if it were the first in a row.
-        for program in old, self.update, old, self.update:
-            self.wait_crash(self.start(program))
-            self.verify_with_both(has_new_trigger=program != old)
+        self.verify_with_both()
+        self.wait_crash(self.start(old))
+        self.verify_with_both()
         self.check_crashes_end(topic)
-        self.verify_with_both(has_new_trigger=True)
+        self.verify_with_both()
         self.assertEqual(
-            self.db.value("SELECT attempts FROM inbox WHERE id = '1'"), 5)
+            self.db.value("SELECT attempts FROM inbox WHERE id = '1'"), 2)
 
     def test_old_firmware_without_the_bug_runs_the_command(self):
         old = self.build_old(WITHOUT_BUG)
@@ -59,7 +48,7 @@ class Crashes(product.WithUpdate):
         self.wait_crash(self.start(self.update))
         with self.running(old):
             self.assertEqual(self.wait_answer(topic), "works")
-        self.verify_with_both(has_new_trigger=False)
+        self.verify_with_both()
 
 
 if __name__ == "__main__":

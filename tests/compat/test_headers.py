@@ -1,17 +1,16 @@
 # SPDX-License-Identifier: MIT
 """Tests that each public header, included alone, still declares everything
-that it declared in a release."""
+that it declared in the last release."""
 import os
 import re
 import subprocess
 import unittest
 
+import breaks
 import headers
 import release
 
-PATH_COUNTS = {"0.1.0": 22, "0.2.0": 23, "0.3.0": 23, "0.4.0": 24,
-               "0.5.0": 24, "0.6.0": 24, "0.7.0": 24, "0.8.0": 24, "0.9.0": 24,
-               "0.9.1": 24, "0.10.0": 24}
+PATH_COUNT = 24
 INCLUDE_GUARD = re.compile(r"POSTBAG_\w+_H")
 VERSION = re.compile(r"POSTBAG_(SCHEMA_)?VERSION.*")
 NUMBER = re.compile(r" (\d+|INT64_C\(\d+\))")
@@ -22,7 +21,8 @@ def program(old):
     the released declarations in `old`."""
     lines = [*old.includes, "int not_empty;"]
     lines += [f"__typeof__({name}) *use_{name};"
-              for name in old.functions + old.typedefs]
+              for name in old.functions + old.typedefs
+              if name not in breaks.REMOVED]
     lines += [f"char size_{name}[sizeof({kind} {name})];"
               for kind, name in old.types]
     for body in old.enum_bodies:
@@ -46,32 +46,29 @@ def errors(source):
 
 class Headers(unittest.TestCase):
     def test_released_declarations_of_each_header_still_compile_cleanly(self):
-        for version in release.RELEASES:
-            include = release.include(version)
-            paths = headers.paths(include)
-            self.assertEqual(len(paths), PATH_COUNTS[version])
-            for path in paths:
-                with self.subTest(path, release=version):
-                    old = headers.Declarations(include, path)
-                    found = errors(program(old))
-                    self.assertFalse(found, f"\n{found}")
+        paths = headers.paths(release.RELEASED_INCLUDE)
+        self.assertEqual(len(paths), PATH_COUNT)
+        for path in sorted(set(paths) - breaks.REMOVED):
+            with self.subTest(path):
+                old = headers.Declarations(release.RELEASED_INCLUDE, path)
+                found = errors(program(old))
+                self.assertFalse(found, f"\n{found}")
 
     def test_header_check_reports_missing_declarations(self):
-        old = headers.Declarations(release.include("0.1.0"), "stats.h")
+        old = headers.Declarations(release.RELEASED_INCLUDE, "stats.h")
         old.includes = []
         found = errors(program(old))
         for name in ("postbag_admin_backlog", "postbag_handler",
                      "postbag_histogram", "POSTBAG_EBUSY", "POSTBAG_LANES"):
             self.assertIn(name, found)
 
-    def test_libraries_define_each_released_function(self):
+    def test_libraries_define_each_released_symbol(self):
         defined = subprocess.check_output(
             ["nm", "--defined-only", "--extern-only",
              *os.environ["POSTBAG_LIBRARIES"].split(":")], text=True)
-        for include in map(release.include, release.RELEASES):
-            old = headers.Declarations(include, *headers.paths(include))
-            self.assertIn("postbag_put", old.functions)
-            self.assertEqual(set(old.functions) - set(defined.split()), set())
+        released = set(release.lines("symbols.txt")) - breaks.REMOVED
+        self.assertIn("postbag_put", released)
+        self.assertEqual(released - set(defined.split()), breaks.OLD_PORTS)
 
 
 if __name__ == "__main__":

@@ -14,18 +14,16 @@ import rig
 CPUS = dict(line.split()[:2] for line in (
     release.HERE.parents[1] / "boards/cpus").read_text("utf-8").splitlines()
     if not line.startswith("#")) | {"amd64": "x86_64-linux-gnu"}
-# To test the layout check itself, some tests add fields to a copy of the
-# headers of this release.
-EDITED = "0.3.0"
-OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
+# On amd64, postbag_consumer_options has padding after this field.
+PADDED = "uint32_t reply_priority;"
 
 
 class Layout(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.releases = layout.released("gcc")
+        cls.released = layout.released("gcc")
 
-    def errors(self, include, releases, cpus, edits=()):
+    def errors(self, include, cpus, edits=()):
         """Compiles the layout assertions for each CPU, after applying `edits`
         to a copy of the headers. Returns the compiler's errors by CPU, for the
         CPUs that fail."""
@@ -36,7 +34,7 @@ class Layout(unittest.TestCase):
                 text = path.read_text("utf-8")
                 self.assertEqual(text.count(after), 1, after)
                 path.write_text(text.replace(after, after + added), "utf-8")
-            source = layout.source("gcc", folder, releases)
+            source = layout.source("gcc", folder, self.released)
             # A stub replaces <sys/uio.h>. It is the only included header that
             # would need a C library for each target CPU.
             (folder / "sys").mkdir()
@@ -51,44 +49,44 @@ class Layout(unittest.TestCase):
                 if done.returncode}
 
     def errors_after(self, *edits):
-        return self.errors(release.include(EDITED),
-                           {EDITED: self.releases[EDITED]},
+        """Tests the check itself, on a copy of the released headers."""
+        return self.errors(release.RELEASED_INCLUDE,
                            ("amd64", "armhf", "i386"), edits)
 
     def assert_refused(self, edit, field, cpus):
         errors = self.errors_after(edit)
         self.assertEqual(list(errors), cpus)
         for text in errors.values():
-            self.assertIn(f"{field} lies within the struct of {EDITED}", text)
+            self.assertIn(f"{field} lies within the released struct", text)
         return errors
 
     def test_current_structs_keep_the_released_layout_on_every_cpu(self):
-        errors = self.errors(release.INCLUDE, self.releases, CPUS)
+        errors = self.errors(release.INCLUDE, CPUS)
         self.assertFalse(list(errors), "".join(errors.values()))
 
     def test_new_field_in_trailing_padding_fails_the_layout_check(self):
         self.assert_refused(
-            ("postbag.h", OPTIONS, "uint32_t added; const char *more;\n"),
-            "postbag_config.added", ["amd64"])
+            ("inbox.h", PADDED, "uint32_t added; const char *more;\n"),
+            "postbag_consumer_options.added", ["amd64"])
 
     def test_new_field_is_refused_if_it_lands_in_padding_on_arm(self):
         self.assert_refused(
-            ("admin.h", "const char *topic_prefix; /**< NULL: all */\n",
+            ("admin.h", "NULL lists all. */\n    const char *topic_prefix;",
              "void (*added)(void *ctx, int n);\n"),
             "postbag_row_filter.added", ["armhf"])
 
     def test_new_field_in_padding_between_fields_fails_the_check(self):
         errors = self.assert_refused(
-            ("admin.h", "int state;                /**< enum postbag_row_state"
-             " */\n", "char added[2];\n"),
+            ("admin.h", "const char *dest;\n    int state;",
+             "char added[2];\n"),
             "postbag_row_filter.added", ["amd64", "armhf", "i386"])
         self.assertNotIn("another offset", errors["amd64"])
         self.assertIn("after_seq has another offset", errors["i386"])
 
     def test_layout_check_accepts_fields_appended_to_a_struct(self):
         self.assertEqual(self.errors_after(
-            ("postbag.h", OPTIONS, "uint32_t reserved_1, added;\n"),
-            ("port.h", "int (*is_clock_unsynced)(void *ctx);\n",
+            ("inbox.h", PADDED, "uint32_t reserved_9, added;\n"),
+            ("port.h", "void (*undo)(void *arg), void *arg);\n",
              "int (*added)(void *ctx);\n")), {})
 
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests lost commands beside release 0.10.0, which knows no withdrawals. The
-class FullDisk mounts a file system."""
+"""Tests lost commands beside the last release. The class FullDisk mounts a
+file system."""
 import contextlib
 import json
 import os
@@ -18,16 +18,12 @@ sys.path[1:1] = [str(release.HERE.parent / "integration/backend"),
 import stalls  # noqa: E402
 import test_lost_random  # noqa: E402
 from stalls import Board, Mode  # noqa: E402
-from test_command import PROGRAM  # noqa: E402
-
-OLD = "0.10.0"
 
 
 class Case(stalls.Case):
     def setUp(self):
-        self.old = released.command(OLD)
-        self.old_backend = ["env", "-C", released.source(OLD) / "port/backend",
-                            *PROGRAM]
+        self.old = released.command()
+        self.old_backend = released.backend()
         super().setUp()
 
     def use(self, place):
@@ -50,8 +46,8 @@ class Case(stalls.Case):
 
 
 class Mixed(Case):
-    def assert_as_before(self, board):
-        """A lost command is resent, or else stays `unknown`."""
+    def assert_resends_and_withdraws(self, board):
+        self.wait_mark(board)
         self.probe(board)
         self.send_into(Mode.STALLED, board, "resent")
         self.send_into(Mode.STALLED, board, "lost")
@@ -59,26 +55,24 @@ class Mixed(Case):
         self.wait_state("lost", "unknown")
         board.come_back()
         self.wait_state("resent", "answered")
-        self.probe(board)
-        self.assertEqual(self.outcome("lost"), ("unknown", "no reply in time"))
-        self.assertEqual(self.sql("SELECT id FROM postbag_request"), [])
+        self.wait_state("lost", "expired", stalls.WITHDRAWN)
+        self.assert_never_runs(board, "lost")
         self.assertEqual(self.sql("SELECT * FROM postbag_dead"), [])
         self.assertEqual([each for each in self.ran() if "probe" not in each],
                          ["resent"])
 
-    def test_old_gateway_works_as_before_and_withdraws_after_its_upgrade(self):
+    def test_old_gateway_withdraws_before_and_after_its_upgrade(self):
         self.run_worker()
-        self.assert_as_before(board := self.old_board())
+        self.assert_resends_and_withdraws(board := self.old_board())
         self.change_build(board, rig.COMMAND)
+        self.probe(board)
         self.wait_mark(board)
         self.withdraw(board, "later")
-        self.assertEqual(self.outcome("lost")[0], "unknown")
+        self.assert_never_runs(board, "lost", "later")
 
-    def test_old_worker_works_as_before(self):
+    def test_old_worker_withdraws_from_a_new_gateway(self):
         self.old_worker()
-        board = Board(self, "a")
-        board.start()
-        self.assert_as_before(board)
+        self.assert_resends_and_withdraws(self.board())
 
     def test_both_sides_fall_back_after_a_kill_and_upgrade_again(self):
         worker = self.run_worker()
@@ -90,20 +84,20 @@ class Mixed(Case):
         worker = self.old_worker()
         self.verb("cancel", "a", "second", program=self.old_backend)
         board.come_back()
-        self.assert_never_runs(board, "first")
+        self.wait_state("second", "expired", stalls.WITHDRAWN)
+        self.assert_never_runs(board, "first", "second")
         self.assertEqual(self.outcome("first")[0], "expired")
         self.verb("commands", program=self.old_backend)
 
         self.change_build(board, rig.COMMAND)
         worker.kill()
         self.run_worker()
+        self.probe(board)
         self.wait_mark(board)
-        # The old relay has handled a command on that topic.
-        self.wait_state("second", "unknown", "cannot tell")
         self.withdraw(board, "third")
-        self.assert_never_runs(board, "first", "third")
+        self.assert_never_runs(board, "first", "second", "third")
 
-    def test_gateway_that_falls_back_leaves_its_open_withdrawal_unknown(self):
+    def test_gateway_that_falls_back_answers_an_open_withdrawal(self):
         self.run_worker()
         board = self.board()
         self.send_into(Mode.STALLED, board, "lost")
@@ -111,8 +105,8 @@ class Mixed(Case):
         self.wait_rows("postbag_request")
         self.change_build(board, self.old)
         board.come_back()
-        self.wait_state("lost", "unknown", "release has reported")
-        self.probe(board)
+        self.wait_state("lost", "expired", stalls.WITHDRAWN)
+        self.assert_never_runs(board, "lost")
         self.wait_rows("postbag_request WHERE state = 'waiting'", 0)
 
     def test_withdrawal_that_an_old_worker_sends_still_stops_the_command(self):
@@ -172,7 +166,7 @@ class Idle(Case):
         _, old, upgrade, later = (
             self.commits_of_a_start(board, each)
             for each in (self.old, self.old, rig.COMMAND, rig.COMMAND))
-        print(f"commits: {old} with {OLD}, then {upgrade} and {later}")
+        print(f"commits: {old} with the release, then {upgrade} and {later}")
         self.assertGreater(old, 0)
         self.assertLessEqual(max(upgrade, later), old + 1)
 
@@ -261,12 +255,6 @@ class Random(Case, test_lost_random.Forgetful):
         self.is_worker_old = True
         self.start_worker()
 
-    def check(self):
-        # That release does not doubt `sends = 0` after a restore.
-        if self.is_worker_old:
-            self.misreported.update(command for _, command in self.commands)
-        super().check()
-
     def upgrade(self, chance):
         for board in self.boards:
             if board.command == self.old and self.random.random() < chance:
@@ -275,7 +263,6 @@ class Random(Case, test_lost_random.Forgetful):
         if self.is_worker_old and self.random.random() < chance:
             self.note("upgrade_server")
             self.running.kill()
-            self.check()
             self.is_worker_old = False
             self.start_worker()
 
@@ -286,17 +273,6 @@ class Random(Case, test_lost_random.Forgetful):
     def settle(self):
         self.upgrade(0.6)
         super().settle()
-
-    # An old worker leaves the withdrawals to a later one.
-
-    def has_asked(self):
-        return self.is_worker_old or super().has_asked()
-
-    def wait_settled(self):
-        if self.is_worker_old:
-            self.wait_none("postbag_command WHERE state = 'waiting'")
-        else:
-            super().wait_settled()
 
     def test_no_command_is_wrongly_expired(self):
         self.play()

@@ -2,7 +2,7 @@
 """Tests that today's relay gets receipts for the unconfirmed messages in
 databases that older releases wrote.
 
-The back end is the example consumer of release 0.2.0."""
+The back end is the example consumer of the last release."""
 import json
 import os
 import subprocess

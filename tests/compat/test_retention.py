@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests what a relay without a configuration file keeps, also after an upgrade
-and after a downgrade to 0.8.0, which does not store its retention options."""
+and after a fallback."""
 import os
 
 import released
@@ -13,9 +13,13 @@ LEFT = ROWS % 256
 class Retention(released.Case):
     def setUp(self):
         super().setUp()
-        self.old = released.command("0.8.0")
+        self.old = released.command()
         self.mosquitto = self.broker()
-        self.ok("init")
+        self.create(rig.COMMAND)
+
+    def create(self, build):
+        self.new_path()
+        self.ok_with(build, "init")
         self.db = self.database()
         self.db.put_many(1, ROWS)
 
@@ -57,7 +61,9 @@ class Retention(released.Case):
         self.assertEqual(self.dead_commands_left(), 3)
 
     def test_messages_stay_before_the_upgraded_service_has_started(self):
-        self.serve(self.old, keep_s="7d")
+        """Release 0.8.0 did not store its retention options."""
+        self.create(released.command("0.8.0"))
+        self.serve(released.command("0.8.0"), keep_s="7d")
         self.assert_all_stay()
 
     def test_messages_stay_through_a_downgrade(self):

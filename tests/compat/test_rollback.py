@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests downgrades. A database that the current build has used must work with
-an earlier release, and then with the current build again."""
+the last release, and then with the current build again."""
 import os
 import signal
 import sqlite3
@@ -24,12 +24,11 @@ RECEIPTS = {"receipt_topic": "gw/r", "receipt_s": 1, "source": "/gw",
 
 
 class Case(released.Case):
-    """A test case that runs today's relay and the relay of the release
-    `version` in turn, with the same database and configuration."""
-    version = released.LAST
+    """A test case that runs today's relay and that of the last release in
+    turn, with the same database and configuration."""
 
     def begin(self):
-        self.old = released.command(self.version)
+        self.old = released.command()
         self.mosquitto = self.broker()
         self.ok("init")
         self.db = self.database()
@@ -77,7 +76,7 @@ class DroppedTables(Case):
     options = RECEIPTS
 
     def test_old_and_new_relay_work_after_init_recreates_dropped_tables(self):
-        self.old = released.command(self.version)
+        self.old = released.command()
         self.mosquitto = self.broker()
         db = sqlite3.connect(self.db_path)
         db.executescript(subprocess.check_output(
@@ -99,8 +98,6 @@ class DroppedTables(Case):
 
 
 class DiscardedTopic(Case):
-    knows_requests = True
-
     def test_downgrade_works_while_a_topic_is_still_being_discarded(self):
         self.begin()
         self.start_consumer(self.mosquitto)
@@ -115,18 +112,11 @@ class DiscardedTopic(Case):
         pending = self.put()
         self.assertEqual(self.ok("dead discard", "--topic", "gw/", "--yes"),
                          "2 discarded\n")
-        self.expected -= {dropped, pending if self.knows_requests else None}
+        self.expected -= {dropped, pending}
         self.take_over(self.old, self.put)
         self.take_over(rig.COMMAND, self.put)
         self.assertEqual(set(self.received()), self.expected)
         self.assertEqual(self.db.rows("SELECT * FROM outbox_discard"), [])
-
-
-class DiscardedTopic040(DiscardedTopic):
-    """Release 0.4.0 does not read the table outbox_discard. So it still sends
-    the pending messages of a topic that the operator has discarded."""
-    version = "0.4.0"
-    knows_requests = False
 
 
 class DiscardedRows(Case):
@@ -152,8 +142,6 @@ class DiscardedRows(Case):
 
 
 class NameAndReason(Case):
-    old_reason = "too much"  # in the reply that the old relay sends
-    stored_replies = 2  # releases before 0.7.0 do not store theirs
     options = {"reply_topics": "gw/res/#", "reply_dead": 1, "keep_s": 3600,
                "sections": "[consumer c]\nfilter = gw/cmd/#"}
 
@@ -180,25 +168,13 @@ class NameAndReason(Case):
             self.reject(str(count))
             self.take_over(command, lambda count=count: rig.wait_for(
                 lambda: len(self.replies()) == count, "the reply"))
-        self.assertEqual(self.replies(), [("rejected", self.old_reason),
-                                          ("rejected", "too much")])
+        self.assertEqual(self.replies(), 2 * [("rejected", "too much")])
         self.assertEqual(self.db.rows("SELECT * FROM outbox_name"),
                          [("main", "gw", "earlier")])
         self.take_over(self.old, self.put)
         self.assertEqual(
             self.db.rows("SELECT status, reason FROM inbox_dead_reply"),
-            self.stored_replies * [("rejected", "too much")])
-
-
-class NameAndReason060(NameAndReason):
-    version = "0.6.0"
-    stored_replies = 1
-
-
-class NameAndReason050(NameAndReason):
-    version = "0.5.0"
-    old_reason = None
-    stored_replies = 1
+            2 * [("rejected", "too much")])
 
 
 class Resend(Case):
@@ -241,15 +217,12 @@ class Resend(Case):
              "--name=gw", "--db", self.db_path, "--config", ini], check=True,
             stdout=subprocess.DEVNULL)
         done = subprocess.run(
-            [released.command(self.version), "relay", "--check", "--config",
+            [released.command(), "relay", "--check", "--config",
              ini], capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
 
 class SmallDisk(Case):
-    frees_spare_file = True
-    grown_bytes = DISK_BYTES // 3
-
     def setUp(self):
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
@@ -276,7 +249,7 @@ class SmallDisk(Case):
         # database file into the freed space. Wait for the second step. If the
         # relay were killed before it, plain SQL could take that space and
         # stall any relay, as docs/rare-cases.md says.
-        rig.wait_for(lambda: os.path.getsize(self.db_path) > self.grown_bytes,
+        rig.wait_for(lambda: os.path.getsize(self.db_path) > DISK_BYTES // 3,
                      "the database file grows")
         return relay
 
@@ -293,8 +266,6 @@ class SmallDisk(Case):
     def test_downgrade_works_after_puts_fill_the_disk_without_a_relay(self):
         self.assertEqual(self.start_guarding().end(), 0)
         self.fill()
-        if not self.frees_spare_file:
-            os.unlink(self.db_path + "-reserved-space")
         self.roll_back()
 
     def fill(self):
@@ -311,11 +282,8 @@ class SmallDisk(Case):
         self.assertIn("room_small", self.guard())
         self.assertLessEqual({"room_small", "room_large"}, self.meta())
         self.start_consumer(self.mosquitto)
-        self.take_over(self.old, self.put_after_rollback)
+        self.take_over(self.old, self.put_some)
         self.take_over(rig.COMMAND, self.put_some)
-
-    def put_after_rollback(self):
-        self.put_some()
 
 
 class SmallPages(SmallDisk):
@@ -326,22 +294,6 @@ class SmallPages(SmallDisk):
             check=True, capture_output=True)
         super().begin()
         self.assertEqual(self.db.value("PRAGMA page_size"), 1024)
-
-
-class SmallDisk030(SmallDisk):
-    version = "0.3.0"
-    frees_spare_file = False
-    # The file grows page by page to about half of the disk. After a kill
-    # midway, this release stalls until the user deletes the spare file.
-    grown_bytes = DISK_BYTES * 15 // 32
-
-
-class SmallDisk020(SmallDisk030):
-    version = "0.2.0"
-
-    def put_after_rollback(self):
-        rig.wait_for(lambda: not self.guard(), "the guard is removed")
-        self.put_some()
 
 
 class FullOutbox(Case):
@@ -402,37 +354,7 @@ class FullOutbox(Case):
         self.assertEqual(set(self.received()), self.expected)
 
 
-class FullOutbox091(FullOutbox):
-    """This release has another text for the trigger."""
-    version = "0.9.1"
-
-    def test_newer_backup_is_restored_although_old_verify_objects(self):
-        self.start_consumer(self.mosquitto)
-        self.run_with_room(rig.COMMAND)
-        self.fill_outbox()
-        backup = os.path.join(self.folder, "backup.db")
-        self.db.run("VACUUM INTO ?", backup)
-        self.run_with_room(self.old)
-        done = subprocess.run([self.old, "verify", backup], text=True,
-                              capture_output=True, check=False)
-        self.assertEqual(done.returncode, 6)
-        self.assertEqual(
-            [line for line in done.stdout.splitlines() if "schema" in line],
-            ["schema: trigger outbox_limit_bytes is not as this library"
-             " writes it"])
-        subprocess.run(["sqlite3", self.db_path, f".restore {backup}"],
-                       check=True)
-        relay = self.start(self.old)
-        self.wait_complete()
-        self.assertEqual(relay.end(), 0, relay.err())
-        self.verify_with_both()
-
-
 class FullOutboxThatDrops(FullOutbox):
-    overflow = "drop_oldest"
-
-
-class FullOutboxThatDrops091(FullOutbox091):
     overflow = "drop_oldest"
 
 
@@ -468,9 +390,6 @@ class DropOldest(Case):
 
 
 class KeptReplies(Case):
-    # `sent` lists the reply topics that the broker must have seen. The first
-    # list applies after the downgrade, and the second after the next upgrade.
-    sent = (["res/1", "res/2"], ["res/1", "res/2"])
     options = {"max_rows": 8, "reply_topics": "res/#",
                "sections": "[consumer a]\nfilter = cmd/a\nexec = printf ok"}
 
@@ -495,22 +414,17 @@ class KeptReplies(Case):
         command(1)
         relay.kill()
         self.ok("resume")
-        for build, sent in zip((self.old, rig.COMMAND), self.sent):
+        for build in (self.old, rig.COMMAND):
             self.verify_with_both()
             relay = self.start(build)
             if build == self.old:
                 command(2)
-            rig.wait_for(lambda n=len(sent): len(replies.messages()) == n,
-                         "reply")
+            rig.wait_for(lambda: len(replies.messages()) == 2, "the replies")
             self.db.wait_drained()
             self.assertEqual(relay.end(), 0, relay.err())
-            self.assertEqual([one.topic for one in replies.messages()], sent)
+            self.assertEqual([one.topic for one in replies.messages()],
+                             ["res/1", "res/2"])
         self.verify_with_both()
-
-
-class KeptReplies020(KeptReplies):
-    version = "0.2.0"
-    sent = (["res/2"], ["res/2", "res/1"])
 
 
 class LargeReply(Case):
@@ -543,11 +457,9 @@ class LargeReply(Case):
 
 
 class Forwarding(Case):
-    old_rules = "topic = t/# both"
-
-    def forward(self, command, rules):
+    def forward(self, command):
         self.options = {"sections": "[forward site]\n"
-                        f"uri = {self.local.uri()}\n{rules}"}
+                        f"uri = {self.local.uri()}\ntopic = t/# both"}
         return self.start(command)
 
     def test_forwarding_survives_upgrade_downgrade_and_upgrade(self):
@@ -566,17 +478,16 @@ class Forwarding(Case):
             self.assertEqual(relay.end(), 0, relay.err())
             self.verify_with_both()
 
-        relay = self.forward(self.old, self.old_rules)
+        relay = self.forward(self.old)
         relay.wait_err("subscribed to")
         send(self.local, "old", cloud)
         finish(relay)
 
         # Today's relay resumes the session that the old relay left at the
-        # local broker. Release 0.2.0 subscribed there without the MQTT option
-        # No Local, so that broker could echo the forwarded message "in" to the
-        # relay. The message must not travel back to the remote broker.
+        # local broker. The forwarded message "in" must not travel back to the
+        # remote broker.
         site = self.subscriber(self.local, name="site", topic="t/#")
-        relay = self.forward(rig.COMMAND, "topic = t/# both")
+        relay = self.forward(rig.COMMAND)
         relay.wait_err("subscribed to", 2)
         send(self.mosquitto, "in", site)
         send(self.local, "new", cloud)
@@ -592,13 +503,13 @@ class Forwarding(Case):
 
         self.local.restart()
         send(self.local, "queued")
-        relay = self.forward(self.old, self.old_rules)
+        relay = self.forward(self.old)
         cloud.wait_payload("queued")
         send(self.local, "rolled-back", cloud)
         finish(relay)
 
         site = self.subscriber(self.local, name="site2", topic="t/waiting")
-        relay = self.forward(rig.COMMAND, "topic = t/# both")
+        relay = self.forward(rig.COMMAND)
         site.wait_payload("waiting")
         send(self.local, "last", cloud)
         self.assertEqual(cloud.payloads().count("waiting"), 1)
@@ -633,12 +544,6 @@ class RetainedValues(Case):
             self.assertEqual(relay.end(), 0, relay.err())
         for reader in seen:
             self.assertCountEqual(reader.payloads(), set(seen[0].payloads()))
-
-
-class Forwarding020(Forwarding):
-    """0.2.0 forwards only from the local broker to the remote one."""
-    version = "0.2.0"
-    old_rules = "filter = t/#"
 
 
 class Losses(Case):
@@ -710,9 +615,8 @@ class AddsPace(faultproxy.Proxy):
 
 class Paced(Case):
     options = RECEIPTS
-    ignores_pace = False
 
-    def test_stored_pace_ends_with_the_first_relay_that_knows_it(self):
+    def test_stored_pace_ends_with_the_next_clean_stop(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         proxy = AddsPace(self.mosquitto.port)
@@ -721,8 +625,7 @@ class Paced(Case):
         self.put()
         self.wait_complete()
         relay.kill()
-        for command, is_paced in ((self.old, True),
-                                  (rig.COMMAND, self.ignores_pace)):
+        for command, is_paced in ((self.old, True), (rig.COMMAND, False)):
             self.assertEqual("paced/main" in self.meta(), is_paced)
             for _ in range(30):
                 self.put()
@@ -730,17 +633,7 @@ class Paced(Case):
         self.assertNotIn("paced/main", self.meta())
 
 
-class Paced080(Paced):
-    version = "0.8.0"
-    ignores_pace = True
-
-
 class SourceAndPadding(Case):
-    # The expected value of the key sources/main in outbox_meta, after the old
-    # and the current relay have run with different values of the option
-    # `source`.
-    sources = b"1 /gw\x000 /new\x00"
-
     def test_new_source_and_sector_padding_settings_survive_a_downgrade(self):
         self.options = RECEIPTS
         self.begin()
@@ -771,14 +664,7 @@ class SourceAndPadding(Case):
         self.take_over(rig.COMMAND, self.put)
         self.assertEqual(self.db.value(
             "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
-            self.sources)
-
-
-class SourceAndPadding030(SourceAndPadding):
-    """Release 0.3.0 resends a message with the currently configured `source`,
-    even if the message was first sent with another one."""
-    version = "0.3.0"
-    sources = b"0 /gw\x00"
+            b"1 /gw\x000 /new\x00")
 
 
 class Parked(Case):
@@ -831,10 +717,6 @@ class WrongAcl(Case):
         self.mosquitto.wait_err("Denied PUBLISH", before + count)
         return relay
 
-    def start_with_the_release(self):
-        self.put_backlog(600)
-        return self.refuse(self.old, 50)
-
     def upgrade_and_roll_back(self):
         """Runs the old relay, then today's relay, and then the old one again.
         All the while, the broker's ACL refuses every publish. Returns the last
@@ -845,7 +727,8 @@ class WrongAcl(Case):
         self.mosquitto = self.broker(name="acl",
                                      lines=[f"acl_file {self.acl}"])
         self.start_consumer(self.mosquitto)
-        relay = self.start_with_the_release()
+        self.put_backlog(600)
+        relay = self.refuse(self.old, 50)
         self.assertEqual(relay.end(), 0, relay.err())
         self.verify_with_both()
 
@@ -892,22 +775,6 @@ class WrongAcl(Case):
         self.assert_nothing_is_lost(relay, dead)
 
 
-class WrongAcl040(WrongAcl):
-    """Release 0.4.0 gives up on a message after 12 attempts if max_attempts is
-    unset."""
-    version = "0.4.0"
-
-    def start_with_the_release(self):
-        self.put_backlog(3)
-        relay = self.start(self.old)
-        rig.wait_for(lambda: len(self.held("state = 'dead'")) == 3,
-                     "the release gives up")
-        self.put_backlog(600)
-        rig.wait_for(lambda: self.held("due_boot = zeroblob(16)")
-                     and self.held("state = 'behind'"), "messages are parked")
-        return relay
-
-
 class ManyDeadLetters(Case):
     """The broker refuses messages over its size limit, so they become dead.
     Its ACL refuses the topic gw/no, so those messages are held."""
@@ -952,11 +819,8 @@ class ManyDeadLetters(Case):
         self.run_until(rig.COMMAND, strict, settled_rows=12020,
                        dead_rows=12000, held_rows=20)
 
-    def test_old_relay_keeps_or_limits_dead_letters_as_it_did_before(self):
+    def test_old_relay_keeps_the_dead_letters(self):
         self.upgrade()
-        self.roll_back()
-
-    def roll_back(self):
         cloud = self.subscriber(self.mosquitto)
         self.options = {"retry_cap_ms": 1000}
         self.run_until(self.old, None, delivered=20, dead_rows=12000)
@@ -964,29 +828,6 @@ class ManyDeadLetters(Case):
         self.run_until(self.old, None, delivered=12020, dropped=0)
         rig.wait_for(lambda: set(map(int, cloud.payloads())) == set(
             range(1, 12021)), "all arrive", interval=.1)
-
-
-class ManyDeadLetters050(ManyDeadLetters):
-    """Release 0.5.0 keeps at most 10,000 dead letters by default."""
-    version = "0.5.0"
-
-    def roll_back(self):
-        cloud = self.subscriber(self.mosquitto)
-        # The old relay needs no broker to drop the oldest dead letters.
-        self.options = {"dead_max_rows": 11900}
-        self.run_until(self.old, rig.nowhere(), dead_rows=11900)
-        self.options = {}
-        self.run_until(self.old, rig.nowhere(), dead_rows=10000)
-        self.assertEqual(
-            self.db.rows("SELECT reason, lo, hi FROM outbox_lost ORDER BY lo"),
-            [("dead_overflow", 1, 100), ("dead_overflow", 121, 2020)])
-
-        self.ok_with(self.old, "dead requeue", "--all")
-        self.options = {"retry_cap_ms": 1000}
-        self.run_until(self.old, None, delivered=10020, dropped=2000)
-        expected = {*range(101, 121), *range(2021, 12021)}
-        rig.wait_for(lambda: set(map(int, cloud.payloads())) == expected,
-                     "all others arrive", interval=.1)
 
 
 class TablesOnDemand(Case):
@@ -1027,7 +868,7 @@ class BackEnd(Case):
         self.options = {**self.options, "keep_rows": 10}
         self.backend = os.path.join(self.folder, "backend.db")
         turns = ((release.HERE.parents[1], self.old),
-                 (released.source(self.version), rig.COMMAND))
+                 (released.source(), rig.COMMAND))
         for turn, (source, build) in enumerate(turns * 2, 1):
             worker = self.start_worker(source, turn)
             self.take_over(build, self.put)
@@ -1047,60 +888,14 @@ class BackEnd(Case):
         worker.kill()
         relay.kill()
         self.assertLess(len(self.received()), 300)
-        self.start_worker(released.source(self.version), 2)
+        self.start_worker(released.source(), 2)
         self.take_over(self.old, self.put)
         self.assertCountEqual(self.received(), self.expected)
 
-
-# Each class above rolls back to the last release, unless it names another.
-# This table repeats a class for the earlier releases. A row has the oldest of
-# these, and then those that also run without POSTBAG_PROVE=1.
-EARLIER = {
-    BackEnd: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0",
-                        "0.9.0", "0.9.1"]),
-    DiscardedRows: ("0.7.0", ["0.7.0"]),
-    DiscardedTopic: ("0.5.0", []),
-    DropOldest: ("0.3.0", ["0.3.0"]),
-    DroppedTables: ("0.3.0", []),
-    Forwarding: ("0.3.0", ["0.3.0"]),
-    KeptReplies: ("0.3.0", ["0.3.0"]),
-    Losses: ("0.3.0", []),
-    ManyDeadLetters: ("0.6.0", []),
-    NameAndReason: ("0.7.0", []),
-    Paced: ("0.9.0", []),
-    Parked: ("0.4.0", ["0.4.0", "0.5.0"]),
-    Receipts: ("0.2.0", []),
-    Resend: ("0.6.0", ["0.6.0"]),
-    RetainedValues: ("0.3.0", ["0.3.0"]),
-    SmallDisk: ("0.4.0", []),
-    SmallPages: ("0.4.0", ["0.4.0", "0.5.0"]),
-    SourceAndPadding: ("0.4.0", []),
-    TablesOnDemand: ("0.4.0", ["0.4.0", "0.5.0", "0.6.0"]),
-    WrongAcl: ("0.5.0", []),
-}
-
-
-def define_earlier():
-    """Defines the classes of EARLIER, with names such as Receipts020. Returns
-    those that need POSTBAG_PROVE=1."""
-    only_in_proof = []
-    for case, (oldest, always) in EARLIER.items():
-        for version in release.RELEASES[release.RELEASES.index(oldest):-1]:
-            name = case.__name__ + version.replace(".", "")
-            assert name not in globals(), name
-            globals()[name] = type(name, (case,), {"version": version})
-            if version not in always:
-                only_in_proof.append(globals()[name])
-    return only_in_proof
-
-
-load_tests = released.only_in_proof(Forwarding020, *define_earlier())
 
 if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    for one in list(released.COMMITS)[1:]:
-        # This skips all tests if the release is not in the git history.
-        released.source(one)
+    released.source()  # This skips all tests without the git history.
     rig.main()

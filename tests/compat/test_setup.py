@@ -15,6 +15,9 @@ setup-certificate.ini, with --name '${certificate}' and --mqtt-version 3.1.1.
 Release 0.7.0 wrote setup-remote.ini, with --remote. Those of later releases
 end in their numbers, such as -080.
 
+Release 0.11.0 wrote all of these. With --offline, it also wrote
+setup-offline-0110.ini, and with --receipts, setup-receipts-0110.ini.
+
 The tests change only paths, addresses, two long delays, and the times for
 which command ids and messages are kept.
 """
@@ -217,6 +220,10 @@ class Fleet060(Fleet):
     suffix = "-060"
 
 
+class Fleet0110(Fleet):
+    suffix = "-0110"
+
+
 class Remote(Case):
     def test_gateway_answers_requests_and_has_kept_its_messages(self):
         self.copy(self.released("starter.db"))
@@ -259,6 +266,10 @@ class Remote0100(Remote):
     suffix = "-0100"
 
 
+class Remote0110(Remote):
+    suffix = "-0110"
+
+
 class Certificate(Case):
     def test_device_gets_its_name_from_the_certificate(self):
         if os.environ["POSTBAG_WITH_TLS"] != "1":
@@ -275,6 +286,33 @@ class Certificate(Case):
         self.assert_read_without_a_warning()
         self.assertEqual(self.postbag("config", "name", "-c", "gw.ini").stdout,
                          "gw7\n")
+
+
+class Certificate0110(Certificate):
+    suffix = "-0110"
+
+
+class OtherFiles(Case):
+    suffix = "-0110"
+
+    def test_other_files_of_setup_cause_no_warning(self):
+        self.ok("init")
+        for name in "setup.ini", "setup-offline.ini", "setup-receipts.ini":
+            with self.subTest(name):
+                self.install(name)
+                self.assert_read_without_a_warning()
+
+    def test_shipped_files_name_the_same_device_and_database(self):
+        Path(self.folder, "name").write_text("gw1\n", "utf-8")
+        for path in release.files("shipped/*.ini"):
+            with self.subTest(path.name):
+                text = re.sub("(?m)^device = .*", "device = file:name",
+                              path.read_text("utf-8"))
+                Path(self.folder, "gw.ini").write_text(text, "utf-8")
+                done = self.postbag("config", "-c", "gw.ini", "-o", "json")
+                self.assertEqual((done.returncode, done.stderr), (0, ""))
+                self.assertEqual(json.loads(done.stdout), {
+                    "name": "gw1", "db": re.search("(?m)^db = (.*)", text)[1]})
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Tests that a product which began as a released starter builds against
-today's installed Postbag, and runs on the database that it wrote."""
+"""Tests that a product which began as the last release's starter builds
+against today's installed Postbag, and runs on each starter's database."""
 import json
+import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import release
@@ -10,42 +12,34 @@ import rig
 import test_setup
 
 
-def correct_unit_test(path):
-    """Makes the edit that Upgrading asks for. Up to 0.9.0, one case expects
-    that a command waits if its reply has no room."""
-    path.write_text(path.read_text("utf-8").replace(
-        "POSTBAG_RETRY);\n    assert_false(is_open(w))",
-        "POSTBAG_DONE);\n    assert_true(is_open(w))"), "utf-8")
-
-
 class Starter(test_setup.Case):
-    version = "0.7.0"
-
-    def build(self, archive):
-        work = Path(self.folder, archive.parent.name)
-        work.mkdir()
-        subprocess.run(["tar", "-xf", archive], cwd=work, check=True)
-        correct_unit_test(work / "boards/starter/tests/test_commands.c")
+    @classmethod
+    def build_with(cls, postbag_build):
+        work = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        shutil.unpack_archive(release.FROZEN / "starter.tar.gz", work)
         for command in (
-                ["cmake", "--install", release.BUILD.parents[1],
-                 "--prefix", work],
+                ["cmake", "--install", postbag_build, "--prefix", work],
                 ["cmake", "-S", "boards/starter", "-B", "build",
                  "-DCMAKE_C_FLAGS=-Werror", f"-DCMAKE_PREFIX_PATH={work}"],
-                ["cmake", "--build", "build"],
-                ["ctest", "--test-dir", "build", "--no-tests=error",
-                 "--output-on-failure"]):
+                ["cmake", "--build", "build"]):
             subprocess.run(command, cwd=work, check=True)
-        return work / "build/bin/firmware"
+        cls.build = work / "build"
 
-    def check(self, program):
+    @classmethod
+    def setUpClass(cls):
+        cls.build_with(release.BUILD.parents[1])
+
+    def check(self):
         self.copy(self.released("starter.db"))
         self.pass_for_original()
-        broker = self.broker()
-        sent = self.subscriber(broker, topic="gw/gw1/#")
+        broker = self.broker(name=f"broker{self.suffix}")
+        sent = self.subscriber(broker, name=f"sent{self.suffix}",
+                               topic="gw/gw1/#")
         self.install("setup-remote.ini", ("uri = .*", f"uri = {broker.uri()}"),
                      ("start_jitter_ms = 5s", "start_jitter_ms = 1"))
-        firmware = self.keep(rig.Process(self.folder, "firmware",
-                                         [program, self.ini]))
+        firmware = self.keep(rig.Process(
+            self.folder, f"firmware{self.suffix}",
+            [self.build / "bin/firmware", self.ini]))
         firmware.wait_err("subscribed")
         self.publish(broker, "gw/gw1/cmd/valve", '{"open":false}',
                      "-D", "publish", "user-property", "id", "close",
@@ -61,25 +55,15 @@ class Starter(test_setup.Case):
         self.assertEqual(json.loads(alarm)["alarm"], "cleared")
         self.end(firmware)
 
-    def test_released_starter_builds_and_continues_its_work(self):
-        archive, = release.files("starter.tar.gz", self.version)
-        self.check(self.build(archive))
+    def test_unit_tests_of_the_released_starter_pass(self):
+        subprocess.run(["ctest", "--test-dir", self.build, "--no-tests=error",
+                        "--output-on-failure"], check=True)
 
-
-class Starter080(Starter):
-    version, suffix = "0.8.0", "-080"
-
-
-class Starter090(Starter):
-    version, suffix = "0.9.0", "-090"
-
-
-class Starter091(Starter):
-    version, suffix = "0.9.1", "-091"
-
-
-class Starter0100(Starter):
-    version, suffix = "0.10.0", "-0100"
+    def test_released_starter_continues_the_work_of_each_starter(self):
+        for path in release.files("starter*.db"):
+            self.suffix = path.stem.removeprefix("starter")
+            with self.subTest(path.name):
+                self.check()
 
 
 if __name__ == "__main__":

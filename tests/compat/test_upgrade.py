@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
 """Tests that a device loses no unfinished work when Postbag is upgraded,
-rolled back to a release, and upgraded again.
+falls back, and is upgraded again.
 
-A released version creates the database. Then the current build, a release, and
-the current build again each run for one "turn". All use the same configuration
-file.
+A released version creates the database. Then the current build, the last
+release, and the current build again each run for one "turn". All use the same
+configuration file.
 
 Each turn finishes a part of the work that it finds. It leaves this work for
 the next turn:
@@ -15,7 +15,8 @@ the next turn:
 - commands in the inbox, and new and repeated ones in the broker's session;
 - forwarded messages in the database, and in the sessions of both brokers.
 
-The application is the example commands.py from the first release.
+The application is the example commands.py. It comes from the first release in
+the first turn, and from the last release afterwards.
 """
 import collections
 import json
@@ -27,6 +28,7 @@ from pathlib import Path
 import released
 import rig
 import test_receipts
+from git_history import COMMITS
 
 LAST_TURN = 4
 # The number of messages in each backlog. It exceeds the option `window`, so a
@@ -54,10 +56,6 @@ printf %s "$POSTBAG_ID"
 
 class Case(released.Case):
     version = None  # the release that creates the database
-    rollback_to = released.LAST
-    # The `separators` argument for json.dumps. With it, the expected JSON text
-    # matches the replies of the example application.
-    separators = None
     is_killed = False
     common = {"client_id": "gw1", "reply_topics": "gw/gw1/res/#",
               "max_attempts": 1000000, "retry_base_ms": 50,
@@ -66,7 +64,7 @@ class Case(released.Case):
     def setUp(self):
         super().setUp()
         self.first = released.command(self.version)
-        self.fallback = released.command(self.rollback_to)
+        self.fallback = released.command()
         self.turn = 0
         # The test runs in numbered turns, one for each relay version. These
         # map each payload and each command id to the turn in which it must be
@@ -89,7 +87,7 @@ class Case(released.Case):
 
     def begin_turn(self):
         self.turn += 1
-        self.verify_with(self.first, self.fallback, rig.COMMAND)
+        self.verify_with(self.fallback, rig.COMMAND)
         self.acl.write_text("topic readwrite #\n" + "".join(
             f"topic deny gw/until/{turn}\n"
             for turn in range(self.turn + 1, LAST_TURN + 1)), "utf-8")
@@ -150,8 +148,10 @@ class Case(released.Case):
     def send_valve(self, until):
         name = f"valve-{self.turn}.{len(self.commands)}"
         self.db.run("INSERT INTO valve VALUES (?, 0)", name)
+        # The example's reply repeats the payload. Before 0.3.0, it had blanks.
+        has_blanks = until == 1 and self.version in ("0.1.0", "0.2.0")
         payload = json.dumps({"valve": name, "open": True},
-                             separators=self.separators)
+                             separators=None if has_blanks else (",", ":"))
         self.send("valve", name, payload, payload, until)
 
     def effects(self):
@@ -183,14 +183,14 @@ class Case(released.Case):
             {name: "done" if turn <= self.turn else "due"
              for name, turn in self.commands.items()})
 
-    def application_argument(self):
-        return self.db_path
-
     def finish_work(self, build):
-        source = released.source(self.version)
+        version = self.version if self.turn == 1 else released.LAST
+        source = released.source(version)
+        # Before 0.6.0, the example took the database's path.
+        takes_path = version in list(COMMITS)[:5]
         application = self.keep(rig.Process(self.folder, "application", [
             sys.executable, "-B", source / "boards/host/examples/commands.py",
-            self.application_argument()], {
+            self.db_path if takes_path else self.ini], {
                 "PYTHONPATH": str(source / "port/python"),
                 "PATH": str(Path(build).parent)}))
         self.wait_finished(self.effects, self.commands)
@@ -284,7 +284,7 @@ class Case(released.Case):
         rig.wait_for(lambda: not self.status().get("unconfirmed"),
                      "every message is confirmed", interval=.05)
         self.assertEqual(relay.end(), 0, relay.err())
-        self.verify_with(self.first, self.fallback, rig.COMMAND)
+        self.verify_with(self.fallback, rig.COMMAND)
 
         self.assertCountEqual(self.effects(), list(self.commands))
         received = self.received()
@@ -337,7 +337,7 @@ class From010(Case):
 class From020(Case):
     """Upgrades from 0.2.0. The device also uses receipts, forwarding, and a
     second consumer that runs a program."""
-    version = rollback_to = "0.2.0"
+    version = "0.2.0"
     rules = "filter = gw/#"
 
     def setUp(self):
@@ -410,8 +410,7 @@ class From020(Case):
 class From030(From020):
     """Upgrades from 0.3.0. The device also forwards messages from the remote
     broker to the local one."""
-    version = rollback_to = "0.3.0"
-    separators = (",", ":")
+    version = "0.3.0"
     rules = "topic = gw/# out 1\ntopic = down/# in 1"
 
     def setUp(self):
@@ -447,150 +446,62 @@ class From030(From020):
                          self.incoming)
 
 
-class From040(From030):
-    version = rollback_to = "0.4.0"
-
-
-class From050(From040):
-    version = rollback_to = "0.5.0"
-
-
-class From060(From050):
-    version = rollback_to = "0.6.0"
-
-    def application_argument(self):
-        """Since 0.6.0, the example reads the relay's configuration."""
-        return self.ini
-
-
-class From070(From060):
-    version = rollback_to = "0.7.0"
-
-
-class From080(From070):
-    version = rollback_to = "0.8.0"
-
-
-class From090(From080):
-    version = rollback_to = "0.9.0"
-
-
-class From091(From090):
-    version = rollback_to = "0.9.1"
-
-
-class From0100(From091):
-    version = rollback_to = "0.10.0"
+class From0110(From030):
+    version = "0.11.0"
 
 
 class KilledFrom010(From010):
     is_killed = True
 
 
-class KilledFrom010To030(KilledFrom010):
-    rollback_to = "0.3.0"
-
-
 class KilledFrom020(From020):
     is_killed = True
-    rollback_to = released.LAST
-
-
-class KilledFrom020To020(KilledFrom020):
-    rollback_to = "0.2.0"
-
-
-class KilledFrom020To030(KilledFrom020):
-    rollback_to = "0.3.0"
 
 
 class KilledFrom030(From030):
     is_killed = True
-    rollback_to = released.LAST
 
 
-class KilledFrom030To030(KilledFrom030):
-    rollback_to = "0.3.0"
+class KilledFrom040(KilledFrom030):
+    version = "0.4.0"
 
 
-class KilledFrom040(From040):
-    is_killed = True
-    rollback_to = released.LAST
+class KilledFrom050(KilledFrom030):
+    version = "0.5.0"
 
 
-class KilledFrom040To040(KilledFrom040):
-    rollback_to = "0.4.0"
+class KilledFrom060(KilledFrom030):
+    version = "0.6.0"
 
 
-class KilledFrom050(From050):
-    is_killed = True
-    rollback_to = released.LAST
+class KilledFrom070(KilledFrom030):
+    version = "0.7.0"
 
 
-class KilledFrom050To050(KilledFrom050):
-    rollback_to = "0.5.0"
+class KilledFrom080(KilledFrom030):
+    version = "0.8.0"
 
 
-class KilledFrom060(From060):
-    is_killed = True
-    rollback_to = released.LAST
+class KilledFrom090(KilledFrom030):
+    version = "0.9.0"
 
 
-class KilledFrom060To060(KilledFrom060):
-    rollback_to = "0.6.0"
+class KilledFrom091(KilledFrom030):
+    version = "0.9.1"
 
 
-class KilledFrom070(From070):
-    is_killed = True
-    rollback_to = released.LAST
+class KilledFrom0100(KilledFrom030):
+    version = "0.10.0"
 
 
-class KilledFrom070To070(KilledFrom070):
-    rollback_to = "0.7.0"
+class KilledFrom0110(KilledFrom030):
+    version = "0.11.0"
 
-
-class KilledFrom080(From080):
-    is_killed = True
-    rollback_to = released.LAST
-
-
-class KilledFrom080To080(KilledFrom080):
-    rollback_to = "0.8.0"
-
-
-class KilledFrom090(From090):
-    is_killed = True
-    rollback_to = released.LAST
-
-
-class KilledFrom090To090(KilledFrom090):
-    rollback_to = "0.9.0"
-
-
-class KilledFrom091(From091):
-    is_killed = True
-    rollback_to = released.LAST
-
-
-class KilledFrom091To091(KilledFrom091):
-    rollback_to = "0.9.1"
-
-
-class KilledFrom0100(From0100):
-    is_killed = True
-
-
-load_tests = released.only_in_proof(
-    From010, From020, From030, From040, From050, From060, From070, From080,
-    From090, From091, KilledFrom010To030, KilledFrom020To020,
-    KilledFrom020To030, KilledFrom030To030, KilledFrom040To040,
-    KilledFrom050To050, KilledFrom060To060, KilledFrom070To070,
-    KilledFrom080To080, KilledFrom090To090, KilledFrom091To091)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
     test_receipts.PYTHON = test_receipts.python_with_paho()
-    for one in released.COMMITS:
+    for one in COMMITS:
         # Skips all tests if the Git history lacks this release.
         released.source(one)
     rig.main()

@@ -122,13 +122,13 @@ class MockSystemd:
 
 class Case(rig.Case):
     @classmethod
-    def build(cls, source, edits=(), link=tuple(LINK)):
+    def build(cls, source, edits=(), link=tuple(LINK), root=pages.ROOT):
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         shutil.copytree(source, folder, dirs_exist_ok=True)
         for name, mark, code in edits:
             before, after = (folder / name).read_text("utf-8").split(mark)
             (folder / name).write_text(before + code + mark + after, "utf-8")
-        subprocess.run(["cc", f"-I{pages.ROOT}/include", *folder.glob("*.c"),
+        subprocess.run(["cc", f"-I{root}/include", *folder.glob("*.c"),
                         "-o", folder / "firmware", *link], check=True)
         return folder / "firmware"
 

@@ -23,10 +23,8 @@ READS_SIZE = re.compile(
     r'"POSTBAG_FULL"|rig\.FULL|IS_FULL|@[\w.]*LONG\b|LONG_CASE|CASE_IF')
 # A string such as "test_a.py Short" or "test_*.py", or a line of shell.
 STARTS_SCRIPT = re.compile(r'(?m)(?:"|^tests/\S+/)(test_[\w*]+\.py)([\w ]*)')
-# These scripts leave cases to the search on purpose: a measurement, and most
-# repetitions for the releases before the last.
-LEFT_TO_SEARCH = ("fault/kernel/test_wear.py", "compat/test_rollback.py",
-                  "compat/test_upgrade.py")
+# This script leaves a measurement to the search on purpose.
+LEFT_TO_SEARCH = ("fault/kernel/test_wear.py",)
 
 
 def sources(tests, build):

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Gets the files of earlier releases from the git history."""
+"""Gets the files of earlier releases from the git history, and builds them.
+Building release 0.1.0 needs libinih-dev."""
+import fcntl
+import functools
 import os
 import subprocess
 import unittest
@@ -29,3 +32,35 @@ def extract(version, folder, part=""):
     os.makedirs(folder, exist_ok=True)
     subprocess.run(["tar", "-xC", folder, "--skip-old-files"], input=archive,
                    check=True)
+
+
+@functools.cache
+def checkout(version):
+    """Returns a folder with a release's files, which all tests share."""
+    folder = ROOT / "build/releases" / COMMITS[version]
+    folder.mkdir(parents=True, exist_ok=True)
+    with open(folder / "lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        extract(version, folder)
+    return folder
+
+
+def build(source, folder, *options, target="all"):
+    """Builds Postbag without its tests, and returns `folder`."""
+    folder.mkdir(exist_ok=True)
+    with open(folder / "lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        for words in (["-S", source, "-B", folder, "-DPOSTBAG_TESTS=OFF",
+                       "-DCMAKE_BUILD_TYPE=Debug", *options],
+                      ["--build", folder, "-j", str(os.cpu_count()),
+                       "--target", target]):
+            subprocess.run(["cmake", *words], check=True,
+                           stdout=subprocess.DEVNULL)
+    return folder
+
+
+@functools.cache
+def built(version, target="all"):
+    """Builds a release, and returns its build folder."""
+    source = checkout(version)
+    return build(source, source / "build", target=target)

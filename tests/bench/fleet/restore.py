@@ -50,21 +50,15 @@ class Restore(Outage):
             "postbag_report WHERE reported_ms > %s", since_ms), "reports", 1)
 
     def catch_up(self):
-        """Release 0.7.0 lacks `recover`, so it resends everything."""
         server, began = self.server, time.monotonic()
         self.network.recover()
         for _ in range(self.args.workers):
             server.add_worker().wait_err("subscribed")
         cpu_s = self.cpu_s()
-        has_recover = server.count(
-            "pg_class WHERE relname = 'postbag_recovery'")
         subprocess.run(
-            [sys.executable, "-B", "-m", "postbag_backend",
-             *(["recover"] if has_recover else ["resend", "*"]),
+            [sys.executable, "-B", "-m", "postbag_backend", "recover",
              "--timeout=1h", "--db", server.url],
             env=os.environ | server.env, check=True)
-        if not has_recover:
-            self.wait_confirmed()
         self.seconds = time.monotonic() - began
         self.recovery_cpu_s = self.cpu_s() - cpu_s
 

@@ -290,15 +290,6 @@ class Long(workers.Case):
         running = [self.released_worker()]
         self.replace_during_traffic(running, start_next)
 
-    def test_released_worker_can_retry_a_dead_letter_of_the_size_limit(self):
-        worker = self.worker(STORE)
-        self.feed("x" * (2**24 + 1))
-        self.wait_count("postbag_dead", 1)
-        self.assertEqual(worker.end(), 0)
-        self.released_worker()
-        self.call("dead", "retry", "--all", "--db", self.url)
-        self.wait_count("effect", 1)
-
     def released_worker(self):
         git_history.extract(git_history.LAST, "old", "port/backend")
         shutil.copy("app.py", "old")

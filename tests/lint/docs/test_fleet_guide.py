@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import sys
+import tempfile
 import time
 import unittest
 import uuid
@@ -27,8 +28,6 @@ RESTORES = pages.read("docs/backend/restore.md")
 ACCESS = pages.read("docs/guides/access.md")
 STARTER = "boards/starter/README.md"
 SERVER = pages.section(PAGE, "## The server")
-IMAGE, SERVICES = pages.section(
-    PAGE, "## One image for a fleet").split("### The services")
 PACKAGES = pages.quoted(re.search("install the packages.*", SERVER)[0])
 
 
@@ -43,8 +42,6 @@ RESEND = pages.only_block("docs/backend/rare-cases.md",
                           "### A clone of the server", "sh")
 RETIRE, REPLACE = steps("## Replace or retire a gateway")
 INSTALL = steps("## The server")[0].splitlines()[0]
-INSTALL_STARTER, ENABLE_STARTER = pages.only_block(
-    STARTER, "## Install the service", "sh").splitlines()
 
 ADDRESSES = {"server": "192.0.2.1", "gw1": "192.0.2.10", "gw2": "192.0.2.11",
              "spare": "192.0.2.2"}
@@ -77,6 +74,8 @@ class Case(harness.CliTest):
     def setUp(self):
         super().setUp()
         self.machines, self.put = [], set()
+        # New gateways get this Postbag, and follow its manual.
+        self.source, self.build = pages.ROOT, os.environ["BUILD_DIR"]
         self.server = self.machine("server")
         self.server.boot()
 
@@ -91,12 +90,48 @@ class Case(harness.CliTest):
         self.addCleanup(machine.remove)
         return machine
 
+    def use_released_gateways(self):
+        self.source = git_history.checkout(git_history.LAST)
+        self.build = git_history.built(git_history.LAST)
+
+    def released_installer(self, version=git_history.LAST):
+        """Copies a release to the server, and returns its INSTALL."""
+        git_history.extract(
+            version, self.server.root / f"root/{version}/port", "port")
+        return INSTALL.replace(machines.SOURCE, f"/root/{version}")
+
     def install_postbag(self, root):
-        build = os.environ["BUILD_DIR"]
-        host(os.environ["CMAKE"], "--install", build,
+        host(os.environ["CMAKE"], "--install", self.build,
              "--prefix", root / "usr/local")
-        host("install", "-Dm644", f"{build}/postbag-relay@.service",
+        host("install", "-Dm644", f"{self.build}/postbag-relay@.service",
              "-t", root / "usr/local/lib/systemd/system")
+
+    def install_client(self, root):
+        host("install", "-Dt", root / "opt/app",
+             f"{self.source}/port/python/postbag.py")
+
+    def install_starter(self, root, source):
+        """Builds the starter of `source` against the Postbag in `root`.
+        Returns the command that enables its service."""
+        page = f"{source}/{STARTER}"
+        install, enable = pages.only_block(
+            page, "## Install the service", "sh").splitlines()
+        pc = Reader(tempfile.mkdtemp(dir=self.folder), harness.POSTBAG,
+                    {machines.SOURCE: str(source)},
+                    {"CMAKE_PREFIX_PATH": f"{root}/usr/local",
+                     "DESTDIR": str(root)})
+        try:
+            pc.commands(pages.only_block(
+                page, "## Copy, build and test", "sh") + install)
+        finally:
+            pc.close()
+        return enable
+
+    def image_steps(self):
+        """Returns the steps for every image, and those for the services."""
+        return pages.section(
+            pages.read(f"{self.source}/docs/guides/fleet.md"),
+            "## One image for a fleet").split("### The services")
 
     def image(self, name):
         gateway = self.machine(name)
@@ -105,18 +140,18 @@ class Case(harness.CliTest):
         self.install_postbag(gateway.root)
         gateway.take(self.server, "etc/postbag-ca/ca.pem")
         gateway.boot()
-        gateway.shell.follow(IMAGE)
+        gateway.shell.follow(self.image_steps()[0])
         configure(gateway, TIMERS)
         return gateway
 
     def python_image(self):
         gateway = self.image("gw1")
-        program, = pages.blocks(pages.read("docs/guides/python.md"), "py")
-        gateway.shell.run("install -Dt /opt/app"
-                          " /path/to/postbag/port/python/postbag.py")
+        program, = pages.blocks(
+            pages.read(f"{self.source}/docs/guides/python.md"), "py")
+        self.install_client(gateway.root)
         gateway.shell.save("/opt/app/app.py",
                            program.replace('"relay.ini"', ""))
-        gateway.shell.follow(SERVICES)
+        gateway.shell.follow(self.image_steps()[1])
         # As containers.md says, this gives it the relay's boot id.
         gateway.shell.run(r"printf '[Service]\nProtectProc=invisible\n'"
                           " >>/etc/systemd/system/app.service")
@@ -124,15 +159,7 @@ class Case(harness.CliTest):
 
     def starter_image(self):
         gateway = self.image("gw2")
-        pc = Reader(self.folder, harness.POSTBAG, env={
-            "CMAKE_PREFIX_PATH": f"{gateway.root}/usr/local",
-            "DESTDIR": str(gateway.root)})
-        try:
-            pc.commands(pages.only_block(
-                STARTER, "## Copy, build and test", "sh") + INSTALL_STARTER)
-        finally:
-            pc.close()
-        gateway.shell.run(ENABLE_STARTER)
+        gateway.shell.run(self.install_starter(gateway.root, self.source))
         return gateway
 
     def provision(self, gateway, name, page_bytes):
@@ -431,6 +458,12 @@ class Fleet(Case):
 
 
 class Upgrade(Case):
+    """Older releases only write the data that today's server must open."""
+
+    def setUp(self):
+        super().setUp()
+        self.use_released_gateways()
+
     def test_server_and_backup_of_release_0_8(self):
         old = self.server.root / "root/old"
         for part in "port", "docs/guides":
@@ -470,16 +503,10 @@ class Upgrade(Case):
         shell.commands(RECOVER.replace("2 done", "1 done"))
         self.assertLessEqual(stored, set(self.stored()))
 
-        shell.run(INSTALL.replace(machines.SOURCE, "/root/old"))
-        self.dose(4)
-        shell.run("postbag-restore .")
-
     def test_server_and_backup_of_release_0_9(self):
-        git_history.extract("0.9.1", self.server.root / "root/old", "port")
-        install_old = INSTALL.replace(f"{machines.SOURCE}/port", "/root/old")
         recover = RECOVER.replace("2 done", "1 done")
         shell = self.server.shell
-        shell.follow(SERVER.replace(INSTALL, install_old))
+        shell.follow(SERVER.replace(INSTALL, self.released_installer("0.9.1")))
         shell.commands(ISSUE)
         self.python = self.python_image()
         self.provision(self.python, "gw1", 1024)
@@ -497,7 +524,7 @@ class Upgrade(Case):
         self.dose(2)
         self.assertLessEqual(self.breaks(), old_breaks)
         shell.commands(ASK + BACK_UP)
-        self.fall_back_after_a_kill(install_old)
+        self.fall_back_after_a_kill()
         self.assertLessEqual(self.breaks(), old_breaks)
         shell.run(INSTALL)
 
@@ -516,13 +543,14 @@ class Upgrade(Case):
         self.server.shell.commands(NEW_SERVER + recover)
         self.assertLessEqual(stored, set(self.stored()))
 
+        install_old = self.released_installer()
         self.server.shell.run(f"postbag-backup && {install_old} &&"
                               f" postbag-restore $(ls -d {BACKUPS}/*Z | sed q)"
                               " && systemctl start postbag-backend@main")
         self.dose(3)
         self.assert_doses("1,2,3")
 
-    def fall_back_after_a_kill(self, install_old):
+    def fall_back_after_a_kill(self):
         """The worker is killed while its socket holds unread messages."""
         shell, worker = self.server.shell, "postbag-backend@main"
         put = ("seq 20 | xargs -n1 runuser -u firmware --"
@@ -531,8 +559,9 @@ class Upgrade(Case):
         shell.run(f"systemctl kill -s STOP {worker}")
         self.python.shell.run(put)
         shell.run(f"systemctl kill -s KILL {worker}; systemctl stop {worker}")
-        shell.run(f"{install_old} && systemctl start {worker}")
-        self.assertIn("0.9.1", shell.output("postbag-backend --version"))
+        shell.run(f"{self.released_installer()} && systemctl start {worker}")
+        self.assertIn(git_history.LAST,
+                      shell.output("postbag-backend --version"))
         self.wait_for_receipts(self.python)
         self.assertEqual(self.sql(
             "SELECT count(*), count(DISTINCT id) FROM postbag_message"

@@ -5,7 +5,6 @@ import re
 import shutil
 
 import git_history
-import machines
 import pages
 import rig
 import test_fleet_guide as guide
@@ -15,7 +14,8 @@ from test_server_faults import BACK_UP, NEW, OPTIONS
 
 SECOND_WORKER = pages.section(pages.read("docs/backend/operations.md"),
                               "### A second worker")
-UPGRADING = pages.read("docs/upgrading-older.md")
+USE_LOCALHOST = pages.only_block(
+    "docs/upgrading.md", "### Let the workers use localhost", "sh")
 BROKER = "mqtts://broker.example.com:8883"
 READY = "curl -s -w ' %{http_code}' localhost:8080/ready"
 READINGS = "SELECT count(*) FROM postbag_message WHERE topic LIKE '%/level'"
@@ -133,11 +133,11 @@ class NewServer(Case):
 
 
 class ServerOfRelease091(Case):
-    INSTALL_OLD = INSTALL.replace(f"{machines.SOURCE}/port", "/root/old")
+    """The server has kept its first configuration up to the last release."""
 
     def install(self):
-        git_history.extract("0.9.1", self.server.root / "root/old", "port")
-        self.shell.run(self.INSTALL_OLD)
+        self.shell.run(self.released_installer("0.9.1"))
+        self.shell.run(self.released_installer())
 
     def test_upgrade_switch_and_fall_back(self):
         self.add_gateway()
@@ -152,7 +152,7 @@ class ServerOfRelease091(Case):
 
         options = "cat /etc/postbag-backend/*.env"
         old_options = self.shell.output(options)
-        self.shell.follow(pages.section(UPGRADING, "## From 0.9.1 or older"))
+        self.shell.commands(USE_LOCALHOST)
         self.assertEqual(self.shell.output(options), old_options.replace(
             "broker.example.com", "localhost"))
         self.assert_live_values_reach_only_their_reader()
@@ -162,11 +162,9 @@ class ServerOfRelease091(Case):
         self.shell.commands(guide.RECOVER.replace("2 done", "1 done"))
         self.wait_for_readings(self.readings)
 
-        self.shell.follow(pages.section(
-            UPGRADING, "## Rolling back to 0.9.1 or older"))
-        self.assertEqual(self.shell.output(options), old_options)
-        self.shell.run(self.INSTALL_OLD)
-        self.assertIn("0.9.1", self.shell.output("postbag-backend --version"))
+        self.shell.run(self.released_installer())
+        self.assertIn(git_history.LAST,
+                      self.shell.output("postbag-backend --version"))
         self.assert_renewal_keeps_the_worker()
         self.assertEqual(int(self.sql(READINGS)), self.readings)
 
@@ -197,14 +195,12 @@ class StoppedWorker(Case):
     def test_changes_of_the_manual_and_log_rotation_lose_nothing(self):
         self.assert_loses_nothing(
             self.ROTATE, *re.findall("`(systemctl.*mosquitto)`", guide.ACCESS),
-            *pages.blocks(pages.section(UPGRADING, "## From 0.9.1 or older"),
-                          "sh"))
+            USE_LOCALHOST)
 
 
 class StoppedWorkerOfRelease0100(StoppedWorker):
     def install(self):
-        git_history.extract("0.10.0", self.server.root / "root/old", "port")
-        self.shell.run(ServerOfRelease091.INSTALL_OLD)
+        self.shell.run(self.released_installer("0.10.0"))
 
     def test_changes_of_the_manual_and_log_rotation_lose_nothing(self):
         step = pages.only_block("docs/upgrading.md",
