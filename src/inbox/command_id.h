@@ -19,6 +19,8 @@ struct identity {
     int id_is_text; /* 0 if the id is a blob */
     int found;      /* 0 if the message has no id */
     int is_random;  /* the id is random, so each delivery is a new command */
+    /* The option `identity` is unset, and only IDENTITY_FORMER finds an id. */
+    int is_elsewhere;
     const char *missing; /* why no id was found; a static string */
     /* Names where the id came from, for use in error texts and warnings.  For
      * example, it is "random bytes" for a generated id.  The string is valid as

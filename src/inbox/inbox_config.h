@@ -27,7 +27,7 @@ struct inbox_config {
      * messages come back as commands (loops/loops.h).  0 means no limit. */
     uint32_t loop_limit;
     uint32_t clean_session;
-    const char *identity;
+    const char *identity; /* NULL if the option is unset */
     const char *no_identity;
     const char *health_topic;          /* NULL or "" if there is none */
     struct postbag_wake *const *wakes; /* signalled for each new command */

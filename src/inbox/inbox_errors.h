@@ -51,6 +51,8 @@ static inline const char *inbox_error_shown(const char *error)
 /* The error of a command without an id begins with this text.  A colon and the
  * reason may follow. */
 #define INBOX_NO_ID "no id"
+#define INBOX_ID_IS_ELSEWHERE \
+    INBOX_NO_ID ": it is only in the payload or the correlation data"
 
 static inline int inbox_error_is_no_id(const char *error)
 {

@@ -33,7 +33,7 @@ enum { MARK_SIZE = 40 };
 struct inbox_run {
     struct lease *lease;
     const struct consumers *consumers;
-    const char *identity; /* the option */
+    const char *identity; /* the option, or NULL if it is unset */
 
     int64_t
         retry_us;   /* when to store the run after a busy lock, or INT64_MAX */

@@ -27,6 +27,9 @@ struct request_rule {
     uint8_t match; /* enum request_match */
     /* The service sends the command only once, with QoS 0, so it needs no id. */
     uint8_t is_sent_once;
+    /* The service cannot carry an id outside the payload.  So the payload's member
+     * `id` counts, unless the option `identity` is set. */
+    uint8_t has_payload_id;
     /* Set if the service uses this topic to say which command is next.  Only the
      * command in the latest message may run.  If that message has no id, no command
      * may run. */

@@ -133,7 +133,8 @@ def commands(lab):
     broker = (*lab.broker.options(), "-t", "commands")
     run("mosquitto_sub", *broker, "-i", "bench-in", "-c", "-x", "600", "-E")
     run("mosquitto_pub", *broker, "-l",
-        input="".join(f'{{"id": "{i}"}}\n' for i in range(count)))
+        input="".join(f'{{"specversion":"1.0","source":"s","id":"{i}"}}\n'
+                      for i in range(count)))
     done = lab.fresh(commands=1, acks=count)
     return Table("Commands in, stored and handled",
                  ("commands/s", "file B", "fsyncs"),

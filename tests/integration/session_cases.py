@@ -30,7 +30,7 @@ class Case(rig.Case):
         self.assertEqual(self.firmware.end(), 0)
 
     def command(self, broker, name, *options, topic="cmd/1"):
-        self.publish(broker, topic, json.dumps({"id": name}), *options)
+        self.publish(broker, topic, rig.event(name), *options)
 
     def wait_effects(self, *names):
         rig.wait_for(lambda: self.own.rows(

@@ -39,7 +39,7 @@ class Life(rig.Case):
 
     def command(self):
         """Done when the broker has them, for us too."""
-        lines = "".join(f'{{"id":"c{n}","source":"cloud"}}\n' for n in
+        lines = "".join(rig.event(f"c{n}") + "\n" for n in
                         range(self.sent, self.sent + COMMANDS))
         subprocess.run(
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.link.port),

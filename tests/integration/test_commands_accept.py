@@ -20,8 +20,7 @@ class Accept(rig.Case):
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(link.port), "-q",
              "1", "-t", "cmd/1", "-l"], check=True, text=True,
             timeout=rig.WAIT_S, input="".join(
-                f'{{"id":"{i}","source":"cloud"}}\n'
-                for i in range(COMMANDS)))
+                rig.event(i) + "\n" for i in range(COMMANDS)))
 
     def test_long_transactions_delay_commands_and_not_the_transport(self):
         """Back to back, each longer than accept may wait."""

@@ -125,8 +125,7 @@ class Structured311(Case):
                         time=in_minutes(0), traceparent=TRACE))
         self.assertEqual(self.wait_replies(2)[1].topic, "reply/2")
         self.send(event("a", data=2, responsetopic="reply/1"))
-        place = ("the CloudEvents attribute id" if self.version.endswith("5")
-                 else "json:$.id")
+        place = "the CloudEvents attribute id"
         self.wait_rows("seen, error", (2, None), (1, CONFLICT.format(place)))
 
 
@@ -141,7 +140,7 @@ class Structured5(Structured311):
 
 class Ids(Case):
     def test_unusual_json_gives_either_a_command_id_or_a_clear_error(self):
-        self.start()
+        self.start("identity=json:$.id")
         cases = (
             (b'\xef\xbb\xbf{"id":"42"}', "42"),
             (b'{"id":"43"}\0', "43"),
@@ -176,7 +175,7 @@ class Renumbered(Case):
         self.wait_rows("state, seen", ("done", 2))
 
     def test_reusing_a_command_id_on_another_topic_is_a_conflict(self):
-        self.start()
+        self.start("identity=json:$.id")
         for topic in ("cmd/valve/1", "cmd/valve/2"):
             self.publish(self.link, topic, '{"id":"a"}')
         self.wait_rows("error", (None,), (CONFLICT.format("json:$.id"),))

@@ -36,7 +36,7 @@ class Feedback(rig.Case):
         rig.wait_for(is_quiet, "all commands are finished")
 
     def loop_ends(self, most):
-        self.publish(self.link, "gw/1/cmd", '{"id":"c1"}')
+        self.publish(self.link, "gw/1/cmd", rig.event("c1"))
         self.wait_quiet(1, most)
         self.assertEqual(self.own.rows(
             "SELECT DISTINCT substr(error, 1, 13) FROM inbox"
@@ -108,7 +108,7 @@ class Feedback(rig.Case):
 
     def test_gateway_warns_if_its_own_reply_comes_back_as_a_command(self):
         self.start("reply_topics=gw/#")
-        self.publish(self.link, "gw/1/cmd", '{"id":"c1"}',
+        self.publish(self.link, "gw/1/cmd", rig.event("c1"),
                      "-D", "publish", "response-topic", "gw/1/reply")
         self.relay.wait_err("gets our own output as a command", seconds=10)
         self.wait_quiet(1, 2)

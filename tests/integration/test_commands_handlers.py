@@ -25,7 +25,7 @@ class Handlers(rig.Case):
 
     def send(self, name, topic, key):
         self.publish(self.link, topic,
-                     f'{{"id":"{name}","source":"cloud"}}', "-D", "publish",
+                     rig.event(name), "-D", "publish",
                      "user-property", "partitionkey", key)
 
     def states(self, consumer):

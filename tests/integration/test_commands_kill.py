@@ -138,7 +138,7 @@ class Kill(Commands):
             self):
         firmware = self.firmware("fail_commits=0", "die_at=accept.sync")
         firmware.wait_err("inbound link: subscribed")
-        self.publish(self.link, "gw/cmd", '{"id":"c1","source":"cloud"}')
+        self.publish(self.link, "gw/cmd", rig.event("c1"))
         self.assertEqual(firmware.popen.wait(rig.WAIT_S), -9)
         self.assertEqual(self.proxy.acknowledged, {})
         self.firmware("fail_commits=0")
@@ -158,7 +158,7 @@ class Kill(Commands):
             "mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.proxy.port),
             "-q", "1", "-i", "hasty", "-t", "other"]))
         self.link.wait_err("Sending SUBACK to hasty\n")
-        self.publish(self.link, "other", '{"id":"c1","source":"cloud"}')
+        self.publish(self.link, "other", rig.event("c1"))
         rig.wait_for(lambda: self.proxy.early == [("cloud", "c1")],
                      "it is caught")
         proof.control("T6_real", "puback_before_commit",

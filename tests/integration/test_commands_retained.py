@@ -28,7 +28,7 @@ class Retained(rig.Case):
         """Sends a marker command and waits for its effect. Commands are
         handled in order, so all earlier commands are then finished too."""
         marker = f"marker-{self.random.random()}"
-        self.publish(self.link, "cmd/a", f'{{"id":"{marker}"}}')
+        self.publish(self.link, "cmd/a", rig.event(marker))
         rig.wait_for(lambda: self.own.rows(
             "SELECT 1 FROM effect WHERE command = ?", marker), "the marker")
 
@@ -67,7 +67,7 @@ class Retained(rig.Case):
             self.assertEqual(self.runs(), 2)
 
     def test_command_with_an_id_runs_once(self):
-        self.once('{"id":"r%d"}')
+        self.once(rig.event("r%d"))
 
     def test_command_identified_by_its_hash_runs_once_on_mqtt_311(self):
         self.once("state %d", "no_identity=hash", "mqtt_version=4")
@@ -93,7 +93,7 @@ class Retained(rig.Case):
             self.assertEqual(self.runs(), runs)
 
     def test_empty_message_that_clears_a_retained_command_is_ignored(self):
-        self.publish(self.link, "cmd/b", '{"id":"r"}', "-r")
+        self.publish(self.link, "cmd/b", rig.event("r"), "-r")
         self.restart()
         self.publish(self.link, "cmd/b", "", "-r")
         self.publish(self.link, "cmd/never-retained", "")
@@ -104,7 +104,7 @@ class Retained(rig.Case):
 
     def test_retained_command_is_answered_only_once_despite_a_restart(self):
         self.restart("reply_topics=reply/#")
-        self.publish(self.link, "cmd/a", '{"id":"r"}', "-r",
+        self.publish(self.link, "cmd/a", rig.event("r"), "-r",
                      "-D", "publish", "response-topic", "reply/a")
         self.flush()
         self.restart("reply_topics=reply/#")

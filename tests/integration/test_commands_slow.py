@@ -25,7 +25,7 @@ class Slow(rig.Case):
 
     def send(self, name, topic):
         self.publish(self.link, topic,
-                     f'{{"id":"{name}","source":"cloud"}}', "-D", "publish",
+                     rig.event(name), "-D", "publish",
                      "user-property", "partitionkey", "k0")
 
     def states(self):

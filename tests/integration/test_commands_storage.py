@@ -41,8 +41,7 @@ class Storage(rig.Case):
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.link.port),
              "-q", "1", "-t", "cmd/1", "-l"], check=True, text=True,
             timeout=rig.WAIT_S, input="".join(
-                f'{{"id":"{name}","source":"cloud","pad":"{"p" * SIZE}"}}\n'
-                for name in names))
+                rig.event(name, data="p" * SIZE) + "\n" for name in names))
 
     def effects(self):
         return self.own.value("SELECT count(*) FROM effect")

@@ -38,7 +38,7 @@ class Days(rig.Case):
                                prefix=self.read_only())
         gateway.wait_out("worked")
         gateway.wait_err("subscribed")
-        self.publish(broker, "cmd", '{"id":"1"}')
+        self.publish(broker, "cmd", rig.event("1"))
         self.assertEqual(own.wait_settled()["delivered"], 1520)
         rig.wait_for(lambda: own.rows("SELECT 1 FROM effect"), "its effect")
         rig.wait_for(lambda: own.value("SELECT count(*) FROM outbox") < 600,

@@ -39,7 +39,7 @@ class MainLoop(rig.Case):
         sub.wait_payload("c")
         broker.wait_err("Sending SUBACK to gw1-commands\n")
         for name in ("1", "1", "2"):
-            self.publish(broker, "gw/gw1/cmd/reset", f'{{"id":"{name}"}}')
+            self.publish(broker, "gw/gw1/cmd/reset", rig.event(name))
         rig.wait_for(lambda: len(sub.messages()) >= 5, "two resets")
         loop.popen.stdin.write(b"d")
         sub.wait_payload("d")

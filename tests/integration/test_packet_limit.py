@@ -23,7 +23,7 @@ class PacketLimit(rig.Case):
             ["mosquitto_pub", "-V", "mqttv5", "-h", "127.0.0.1", "-p",
              str(self.link.port), "-q", "1", "-t", "cmd/1", "-s", "--repeat",
              str(repeat)], check=True, text=True, timeout=rig.WAIT_S,
-            input=f'{{"id":"{name}","source":"cloud"}}'.ljust(size))
+            input=rig.event(name).ljust(size))
 
     def next_command_is_handled(self):
         self.send("small", 0)

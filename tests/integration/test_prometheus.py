@@ -48,7 +48,7 @@ class Prometheus(rig.Case):
         self.gateway(broker.uri(), "commands=gw/cmd", "max_attempts=1",
                      "work=4000000000", "gap_us=50000").wait_err("subscribed")
         self.database().put("x", topic="forbidden")
-        self.publish(broker, "gw/cmd", '{"id":"1"}')
+        self.publish(broker, "gw/cmd", rig.event("1"))
         self.publish(broker, "gw/cmd", "without an id")
 
     def serve(self, program, *words):

@@ -115,9 +115,9 @@ class Routes(routes.Case):
             "single_connection=1", "failing=cmd/#", "inbox_max_rows=1",
             "retry_base_ms=300000", prefix=routes.LAUNCHER)
         firmware.wait_err("link: subscribed")
-        self.publish(broker, "cmd/bad", '{"id":"fills the inbox"}')
+        self.publish(broker, "cmd/bad", rig.event("fills the inbox"))
         broker.wait_err("Received PUBACK from gateway ")
-        self.publish(broker, "cmd/x", '{"id":"waits"}')
+        self.publish(broker, "cmd/x", rig.event("waits"))
         firmware.wait_err("commands wait at the broker")
         database = self.database()
         database.put_many(1, 50)

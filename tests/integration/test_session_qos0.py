@@ -21,7 +21,7 @@ class Losses(session_cases.Case):
         self.start_locked()
         for number in range(20):
             self.publish(self.link, "cmd/1",
-                         f'{{"id":"{number}"}}'.ljust(60000), "-q", "0")
+                         rig.event(number).ljust(60000), "-q", "0")
         self.wait_live("qos0_lost", 3)
         self.own.run("COMMIT")
         self.wait_effects(*map(str, range(17)))
@@ -44,8 +44,8 @@ class Losses(session_cases.Case):
         rig.wait_for(lambda: self.own.rows("SELECT 1 FROM inbox"), "a row")
         self.wait_live("commands_blocked", 0)
         self.assertEqual(
-            self.own.rows("SELECT content_type, headers, correlation_data"
-                          " FROM inbox"), [("x/y", '{"n":"v"}', b"c")])
+            self.own.rows("SELECT content_type, json_extract(headers, '$.n'),"
+                          " correlation_data FROM inbox"), [("x/y", "v", b"c")])
 
     def test_qos0_commands_still_unstored_at_shutdown_are_logged_as_lost(self):
         self.start_locked()

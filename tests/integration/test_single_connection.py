@@ -17,7 +17,7 @@ class Case(rig.Case):
         subprocess.run(
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.link.port),
              "-q", "1", "-t", topic, "-s"], check=True, text=True,
-            timeout=rig.WAIT_S, input=f'{{"id":"{name}","p":"{"p" * size}"}}')
+            timeout=rig.WAIT_S, input=rig.event(name, data="p" * size))
 
     def start(self, *words, uri=None):
         self.firmware = self.gateway(uri or self.link.uri(), *words)

@@ -60,8 +60,7 @@ class Soak(rig.Case):
 
     def command(self):
         self.commands += 1
-        self.client.publish("cmd", f'{{"id":"c{self.commands}",'
-                            '"source":"cloud"}')
+        self.client.publish("cmd", rig.event(f"c{self.commands}"))
 
     # ---- what goes wrong ----------------------------------------------------
 

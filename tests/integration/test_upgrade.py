@@ -125,7 +125,9 @@ class Upgrade(rig.Case):
         self.command("dead requeue", "--all")
         broker = self.broker(name=name)
         sub = self.subscriber(broker, name=name + "-sub")
-        gateway = self.start(broker.uri(), "commands=cmd")
+        # The frozen command had its id in its payload.
+        gateway = self.start(broker.uri(), "commands=cmd",
+                             "identity=cloudevents,id,correlation,json:$.id")
         own.wait_drained()
         rig.wait_for(lambda: len(sub.ids()) >= 3, "what was owed")
         self.assertEqual(set(sub.ids()), owed)

@@ -57,11 +57,14 @@ class Client:
     def close(self):
         self.socket.close()
 
-    def publish(self, topic, payload, response_topic=None):
-        """Publishes with QoS 1, without waiting for the PUBACK."""
+    def publish(self, topic, payload, response_topic=None, id_=None):
+        """Publishes with QoS 1, without waiting for the PUBACK.  `id_` is sent
+        as the user property id."""
         properties = b""
         if response_topic:
             properties = b"\x08" + text(response_topic)
+        if id_ is not None:
+            properties += b"\x26" + text("id") + text(str(id_))
         self.packet_id = self.packet_id % 65000 + 1
         if self.packet_id in self.unacknowledged:
             raise AssertionError("65000 messages without a PUBACK")

@@ -16,6 +16,7 @@ longer runs.  POSTBAG_SEED repeats a run.
 """
 import ctypes
 import functools
+import json
 import os
 import random
 import re
@@ -386,6 +387,18 @@ class Message:
         return int(self.property("sequence").split("-")[-1])
 
 
+def event(id_, **members):
+    """Returns a command that carries its id in its payload, as a structured
+    CloudEvent."""
+    return json.dumps({"specversion": "1.0", "id": str(id_), "source": "cloud",
+                       **members}, separators=(",", ":"))
+
+
+def id_option(id_):
+    """Returns the words with which mosquitto_pub sends a command's id."""
+    return "-D", "publish", "user-property", "id", str(id_)
+
+
 class CommandSender(Process):
     """Publishes commands on gw/cmd.  `client` is the start of a mosquitto_pub
     command line."""
@@ -395,8 +408,7 @@ class CommandSender(Process):
                          stdin=subprocess.PIPE, text=True)
 
     def send_ids(self, ids):
-        self.popen.stdin.write("".join(
-            f'{{"id":"{id_}","source":"cloud"}}\n' for id_ in ids))
+        self.popen.stdin.write("".join(event(id_) + "\n" for id_ in ids))
         self.popen.stdin.flush()
 
     def finish(self):

@@ -109,11 +109,10 @@ static enum postbag_outcome finish_test(
 static int add_leak_test(struct postbag_app *app)
 {
     static struct leak_test test;
-    /* The first two are as in the file's [consumer commands].  The third keeps a
+    /* The priority is as in the file's [consumer commands].  The other keeps a
      * full disk from repeating the slow part. */
     const struct postbag_consumer_options options = {
         .struct_size = sizeof(options),
-        .identity = "id",
         .reply_priority = 1,
         .has_outside_effect = 1};
     char topic[300];

@@ -204,7 +204,9 @@ int postbag__identity_check_options(
 {
     struct id_locations locations;
     enum no_id_policy no_id;
-    int err = postbag__id_locations_parse(&locations, identity, why);
+    int err = identity == NULL
+                  ? POSTBAG_OK
+                  : postbag__id_locations_parse(&locations, identity, why);
 
     return err == POSTBAG_OK ? postbag__no_id_parse(&no_id, no_identity, why)
                              : err;

@@ -273,8 +273,7 @@ class Handler(Site):
             self.commands += 1
             for _ in range(self.random.choice((1, 1, 1, 2))):
                 self.farm.client.publish(
-                    self.topic, f'{{"id":"c{self.commands}","source":"cloud"}}',
-                    "gw/reply")
+                    self.topic, "count", "gw/reply", f"c{self.commands}")
 
     def replies(self, view):
         # The number is unknown, because a repeated command is answered again.

@@ -140,8 +140,9 @@ static int put_with_a_writer(struct fixture *f)
 
 static int deliver_command(struct fixture *f)
 {
-    const struct postbag_frame command = {
-        .topic = "cmd/x", .payload = "{\"id\":1}", .payload_len = 8};
+    const struct postbag_frame command = {.topic = "cmd/x",
+        .properties = &(const struct postbag_property){"id", "1"},
+        .property_count = 1};
 
     return f->out->up->arrived(
         f->out->up->ctx, f->out->connect.generation, &command);

@@ -57,8 +57,7 @@ class Victim(killfarm.Handler):
         if not self.commands and "inbound link: subscribed" in self.tail():
             for n in (1, 2, 2):
                 self.farm.client.publish(
-                    self.topic, f'{{"id":"c{n}","source":"cloud"}}',
-                    "gw/reply")
+                    self.topic, "count", "gw/reply", f"c{n}")
             self.commands = COMMANDS
 
     def has_worked(self):

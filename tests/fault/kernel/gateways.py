@@ -148,7 +148,7 @@ class Case(rig.Case):
         for name in gateway.commands[-1], self.random.choice(gateway.commands):
             self.backend.publish(f"{gateway.name}/command",
                                  json.dumps({"id": name}),
-                                 f"{gateway.name}/reply")
+                                 f"{gateway.name}/reply", name)
 
     def fill(self, gateways, size):
         """Cuts the link until each gateway's disk is full and puts fail."""

@@ -288,11 +288,11 @@ static const struct request form_requests[] = {
     {.topic = "cmd/event",
         .payload = EVENT("1", ",\"responsetopic\":\"re/1\","
                               "\"correlationdatahex\":\"00ff\"")},
-    {.topic = "cmd/rpc/request/7", .payload = "{\"id\":2}"},
-    {.topic = "cmd/state", .payload = "{\"id\":3}", .retain = 1},
-    {.topic = "cmd/state", .payload = "{\"id\":3}", .retain = 1},
+    {.topic = "cmd/rpc/request/7", .payload = EVENT("2", "")},
+    {.topic = "cmd/state", .payload = EVENT("3", ""), .retain = 1},
+    {.topic = "cmd/state", .payload = EVENT("3", ""), .retain = 1},
     {.topic = "cmd/state", .payload = ""},
-    {.topic = "cmd/qos0", .payload = "{\"id\":4}", .is_qos0 = 1},
+    {.topic = "cmd/qos0", .payload = EVENT("4", ""), .is_qos0 = 1},
     {.topic = "cmd/event", .payload = EVENT("1", ",\"other\":1")}, {0}};
 
 SCENARIO(command_forms, 0, .prepare = prepare_forms, .requests = form_requests,
@@ -334,7 +334,7 @@ static void prepare_loop(struct torture *t)
 }
 
 static const struct request loop_requests[] = {
-    {.topic = "cmd/loop", .payload = "{\"id\":1}"}, {0}};
+    {.topic = "cmd/loop", .payload = EVENT("1", "")}, {0}};
 
 /* Each message that the handler puts comes back as a command, which forms a loop.
  * The first run starts the loop with a count of 0. Each later run puts the same

@@ -90,10 +90,11 @@ class TwoConnections(RelayCase):
         self.assertNotIn("no session", relay.log_text())
 
     def test_only_a_retained_command_without_an_id_comes_again(self):
-        self.send('{"id":"a"}', "-r", topic="cmd/with")
+        self.send(rig.event("a"), "-r", topic="cmd/with")
         self.send("state", "-r", topic="cmd/without")
         relay = self.start()
-        self.assertCountEqual(self.stored_before("1"), ['{"id":"a"}', "state"])
+        self.assertCountEqual(self.stored_before("1"),
+                              [rig.event("a"), "state"])
         self.assertEqual(relay.stop(), OK)
         self.start()
         self.assertEqual(self.stored_before("2")[2:], ["1", "state"])

@@ -8,6 +8,8 @@ import unittest
 
 from harness import RelayCase, wait_for
 
+import rig
+
 
 class Diagnosis(RelayCase):
     def text(self):
@@ -62,7 +64,7 @@ class Diagnosis(RelayCase):
         self.relay(port, more="[consumer valve]\nfilter = cmd/#\n"
                               "exec = /bin/false\n")
         self.wait_for_status(inbound="up")
-        for number, payload, why in ((1, '{"id":"a"}', "exit"),
+        for number, payload, why in ((1, rig.event("a"), "exit"),
                                      (2, "open", "no id.*no_identity")):
             subprocess.run(
                 ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(port),

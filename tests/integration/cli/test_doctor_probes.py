@@ -96,7 +96,7 @@ class Probes(RelayCase):
         self.assertEqual(relay.stop(), 0)
         sender = mqtt5.Client(broker.port, "sender", None)
         self.addCleanup(sender.close)
-        sender.publish("c", '{"id": "1"}')
+        sender.publish("c", "open", id_="1")
         broker.wait_err("Sending PUBACK to sender")
         self.assertIn("MQTT 5", self.ok("doctor", self.db, "-c", config))
         self.addCleanup(Relay(config, self.path("gw.log")).close)

@@ -70,12 +70,12 @@ class Case(ConsumerCase):
 class FullOutbox(Case):
     def send_many(self):
         """Sends COUNT commands and waits until they are in the inbox. Returns
-        their payloads, each of which contains the command's id."""
-        ids = [json.dumps({"id": f"c{i}"}).encode() for i in range(COUNT)]
+        their payloads, each of which is the command's id."""
+        ids = [f"c{i}".encode() for i in range(COUNT)]
         with contextlib.closing(
                 mqtt5.Client(self.mosquitto.port, "sender", None)) as client:
             for payload in ids:
-                client.publish("cmd/a", payload, "res/1")
+                client.publish("cmd/a", payload, "res/1", payload.decode())
             wait_for(lambda: self.count("inbox") == COUNT, "the commands", 200)
         return ids
 

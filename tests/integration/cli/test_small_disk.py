@@ -214,7 +214,7 @@ class SmallDisk(OnSmallDisk, TwoWayCase):
         payloads. It waits until the relay logs `words`, which show that it
         could not store a message. The relay may still store some after that,
         so it also waits until the inbox stops growing."""
-        payloads = [json.dumps({"id": i}).ljust(size)
+        payloads = [rig.event(i).ljust(size)
                     for i in range(DISK_BYTES // size)]
         self.publish(topic, payloads, broker=self.upstream)
         self.wait_log(self.relays[-1], words)

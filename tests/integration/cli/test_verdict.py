@@ -15,6 +15,8 @@ import unittest
 
 from harness import OK, UNSOUND, RelayCase, wait_for
 
+import rig
+
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
 import mounts  # noqa: E402
 
@@ -118,7 +120,7 @@ class Verdict(RelayCase):
     def test_dead_and_waiting_commands_are_reported_after_a_restart(self):
         pull = "[consumer a]\nfilter = gw/cmd\n"
         relay = self.start(pull)
-        self.command(b'x\n{"id":1}\n')
+        self.command(f"x\n{rig.event(1)}\n".encode())
         wait_for(lambda: len(self.sql("SELECT 1 FROM inbox")) == 2,
                  "both commands are stored")
         relay.stop()
@@ -171,16 +173,10 @@ class Verdict(RelayCase):
             relay = self.start(self.ANSWERS)  # It sends a new health message.
             self.all_say(**problems)
 
-    def test_relay_warns_about_reused_ids_and_replies_that_need_receipts(self):
-        # A redelivered command causes no warning. The long wait for the write
-        # lock prevents a redelivery on a loaded machine.
+    def test_relay_warns_about_replies_that_need_receipts(self):
         relay = self.start("receipt_topic = gw/r\nreply_topics = gw/res\n"
-                           "inbox_accept_ms = 1000\n"
                            "[consumer a]\nfilter = gw/cmd\n")
-        self.command(b'{"id":"door"}\n' * 3)
-        self.wait_for_status(inbound_duplicates=2)
         relay.stop()
-        self.assertEqual(relay.log_text().count("set option identity"), 1)
         self.assertIn("replies need a receipt", relay.log_text())
 
     def wal_used_bytes(self):

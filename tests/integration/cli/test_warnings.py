@@ -9,6 +9,8 @@ import unittest
 
 from harness import Relay, RelayCase, wait_for
 
+import rig
+
 HEALTH = "[postbag]\nhealth_topic = gw/health\n"
 CA = """[ca]
 default_ca = own
@@ -49,7 +51,7 @@ class Warnings(RelayCase):
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.port), "-q",
              "1", "-V", "5", "-t", "gw/cmd", "-l", "-D", "publish",
              "response-topic", response_topic], check=True, text=True,
-            input="".join(f'{{"id":"{id}"}}\n' for id in ids))
+            input="".join(rig.event(id) + "\n" for id in ids))
         wait_for(lambda: ids[-1] in self.dead(), "the rejection")
 
     def dead(self):

@@ -218,7 +218,7 @@ class Frameworks(Project):
         relay = self.start_relay(
             "receipt_topic = receipts", "max_rows = 1000", "[consumer echo]",
             "filter = cmd/echo", "exec = /bin/cat")
-        self.publish(self.server, "cmd/echo", '{"id":"c1"}',
+        self.publish(self.server, "cmd/echo", "hello", *rig.id_option("c1"),
                      "-D", "publish", "response-topic", "res/echo")
         self.wait_done(1)
         self.db.put("x", "gw/x")

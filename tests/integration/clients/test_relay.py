@@ -32,7 +32,7 @@ class WithRelay:
     def send(self, ids, topic="cmd/valve", **fields):
         for id in ids:
             self.sender.publish(topic, json.dumps({"id": id, **fields}),
-                                "res/valve")
+                                "res/valve", id)
         self.sender.barrier()
 
     def assert_one_reply_each(self, ids):

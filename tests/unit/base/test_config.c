@@ -70,6 +70,8 @@ PLAIN_CASE(test_option_that_is_zero_gets_its_default)
             assert_string_equal(c.source, "/gateways/postbag");
         else if (options[i].kind == U32)
             assert_int_equal(*number_of(&c, &options[i]), options[i].number);
+        else if (text_of(&c, &options[i]) == &c.identity)
+            assert_null(c.identity); /* inbox/identity applies its default */
         else
             assert_string_equal(*text_of(&c, &options[i]), options[i].text);
     }

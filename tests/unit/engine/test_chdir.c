@@ -39,7 +39,7 @@ CASE(test_commands_are_handled_after_a_chdir_between_open_and_start)
     open_and_change_folder(d);
     assert_ok(postbag_on(d->p, "a", "cmd/#", handle, d));
     step_ms(d, 2000);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"1\"}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
     work_all(d);
     assert_int_equal(d->handled, 1);
     assert_ok(rmdir("../later"));

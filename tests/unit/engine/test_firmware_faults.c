@@ -61,6 +61,8 @@ static void command(struct engine_fixture *d, const char *id)
     const struct postbag_frame f = {.topic = "cmd/a",
         .payload = id,
         .payload_len = strlen(id),
+        .properties = &(const struct postbag_property){"id", id},
+        .property_count = 1,
         .correlation = id,
         .correlation_len = strlen(id),
         .response_topic = "res"};

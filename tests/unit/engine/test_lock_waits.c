@@ -42,7 +42,7 @@ static int64_t command_wait_ms(struct engine_fixture *d)
     step_ms(d, 2000);
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     int64_t begun_us = sim->mono_us;
-    assert_int_equal(deliver(d, "cmd/a", "{\"id\":\"1\"}"), POSTBAG_EBUSY);
+    assert_int_equal(deliver_as(d, "cmd/a", "1"), POSTBAG_EBUSY);
     sql_run(d->t.app, "COMMIT");
     return (sim->mono_us - begun_us) / 1000;
 }

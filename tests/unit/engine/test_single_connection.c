@@ -32,10 +32,14 @@ static void let_withhold(struct engine_fixture *d)
     withheld = 0;
 }
 
-static int deliver(struct engine_fixture *d, const char *payload)
+static int deliver(
+    struct engine_fixture *d, const char *id, const char *payload)
 {
-    const struct postbag_frame f = {
-        .topic = "cmd/a", .payload = payload, .payload_len = strlen(payload)};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = payload,
+        .payload_len = strlen(payload),
+        .properties = &(const struct postbag_property){"id", id},
+        .property_count = 1};
 
     return d->out->up->arrived(d->out->up->ctx, d->out->connect.generation, &f);
 }
@@ -60,13 +64,13 @@ static void open_single(struct engine_fixture *d)
  * runs, so the inbox stays full. */
 static void fill_inbox(struct engine_fixture *d, unsigned rows)
 {
-    char payload[32];
+    char id[32];
 
     d->c.inbox_max_rows = rows;
     open_single(d);
     for (unsigned i = 0; i < rows; i++) {
-        (void)snprintf(payload, sizeof(payload), "{\"id\":\"%u\"}", i);
-        assert_ok(deliver(d, payload));
+        (void)snprintf(id, sizeof(id), "%u", i);
+        assert_ok(deliver(d, id, "x"));
     }
 }
 
@@ -91,9 +95,9 @@ CASE(test_full_inbox_does_not_block_sending)
 {
     let_withhold(d);
     fill_inbox(d, 4);
-    assert_ok(deliver(d, "{\"id\":\"late\"}"));
+    assert_ok(deliver(d, "late", "x"));
     /* While the inbox is full, the PUBACK of a duplicate is withheld too. */
-    assert_ok(deliver(d, "{\"id\":\"0\"}"));
+    assert_ok(deliver(d, "0", "x"));
     assert_int_equal(withheld, 2);
     put(d);
     step_ms(d, 600 * 1000);
@@ -102,7 +106,7 @@ CASE(test_full_inbox_does_not_block_sending)
     handle_some(d, 1);
     step_ms(d, 1000);
     assert_int_equal(d->out->connects, 2);
-    assert_ok(deliver(d, "{\"id\":\"late\"}"));
+    assert_ok(deliver(d, "late", "x"));
     assert_int_equal(withheld, 2);
 }
 
@@ -110,7 +114,7 @@ CASE(test_reconnect_for_redelivery_waits_until_the_inbox_has_room)
 {
     let_withhold(d);
     fill_inbox(d, 4);
-    assert_ok(deliver(d, "{\"id\":\"late\"}"));
+    assert_ok(deliver(d, "late", "x"));
     handle_some(d, 1);
     step_ms(d, 10 * 1000);
     assert_int_equal(d->out->connects, 1);
@@ -123,7 +127,7 @@ static const char *large_command(void)
 {
     static char text[600100];
 
-    (void)snprintf(text, sizeof(text), "{\"id\":\"a\",\"p\":\"%0600000d\"}", 0);
+    (void)snprintf(text, sizeof(text), "%0600000d", 0);
     return text;
 }
 
@@ -146,7 +150,7 @@ static void drain_during_redelivery(struct engine_fixture *d)
     d->c.max_payload = 1 << 20;
     open_single(d);
     d->sim.room.free_bytes = 0;
-    assert_ok(deliver(d, large_command()));
+    assert_ok(deliver(d, "a", large_command()));
     assert_int_equal(withheld, 1);
     d->sim.room.free_bytes = 4 << 20;
     for (int i = 0; i < 100 && d->out->connects == 1; i++)
@@ -162,7 +166,7 @@ static void drain_during_redelivery(struct engine_fixture *d)
 CASE(test_purge_waits_until_a_refused_command_is_redelivered)
 {
     drain_during_redelivery(d);
-    assert_ok(deliver(d, large_command()));
+    assert_ok(deliver(d, "a", large_command()));
     assert_int_equal(withheld, 1);
     step_ms(d, 3000);
     assert_true(log_rows(d) < DRAINED);
@@ -183,7 +187,7 @@ CASE(test_disconnect_caused_by_a_full_inbox_does_not_make_messages_suspects)
     put(d);
     for (int i = 0; i < 10; i++) {
         assert_full_window(d);
-        assert_int_equal(deliver(d, "{\"id\":\"late\"}"), POSTBAG_EFULL);
+        assert_int_equal(deliver(d, "late", "x"), POSTBAG_EFULL);
         fake_lose(d->out, POSTBAG_ELINK, 0);
     }
 }
@@ -216,7 +220,7 @@ CASE(test_message_can_become_a_suspect_while_a_puback_is_withheld)
     put(d);
     for (int i = 0; i < 2; i++) {
         assert_full_window(d);
-        assert_ok(deliver(d, "{\"id\":\"late\"}"));
+        assert_ok(deliver(d, "late", "x"));
         fake_lose(d->out, POSTBAG_ELINK, 0);
     }
     wait_up(d);

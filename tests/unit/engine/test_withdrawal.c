@@ -464,6 +464,16 @@ CASE(test_consumer_with_another_identity_in_any_run_leaves_a_doubt)
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
 }
 
+CASE(test_default_of_release_0_11_0_as_the_identity_leaves_no_doubt)
+{
+    start_and_mark(d);
+    d->c.identity = "cloudevents,id,correlation,json:$.id";
+    start(d);
+    d->c.identity = "cloudevents,id";
+    start(d);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
 CASE(test_run_without_a_consumer_for_the_topic_leaves_a_doubt)
 {
     start_and_mark(d);

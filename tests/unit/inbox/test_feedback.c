@@ -67,7 +67,7 @@ static void open_loop(struct engine_fixture *d, postbag_handler handler,
  */
 static int run_loop(struct engine_fixture *d)
 {
-    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
     for (int i = 0; i < 25; i++) {
         work_all(d);
         echo(d);
@@ -150,7 +150,7 @@ CASE(test_feedback_loop_is_ended_if_the_consumer_pulls_its_commands)
     struct postbag_writer *w = open_writer(d, NULL);
 
     open_loop(d, NULL, 1, 0);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
     for (int i = 0; i < 10; i++) {
         assert_ok(postbag_begin(w));
         if (postbag_inbox_next(w, "a", &cmd) == POSTBAG_OK) {
@@ -213,8 +213,8 @@ static enum postbag_outcome reply(
 CASE(test_duplicate_command_gets_no_reply_on_the_topic_that_it_arrived_on)
 {
     struct postbag_frame f = {.topic = "cmd/a",
-        .payload = "{\"id\":1}",
-        .payload_len = 8,
+        .properties = &(const struct postbag_property){"id", "1"},
+        .property_count = 1,
         .response_topic = "re/1"};
 
     d->c.reply_topics = "#";

@@ -27,7 +27,7 @@ static struct engine_fixture *open_full(void **state)
     writable_ops(d->out)->arrived_qos = arrived_qos;
     d->c.inbox_max_rows = 1;
     open_with_consumer(d, "cmd/#", handle);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"first\"}"));
+    assert_ok(deliver_as(d, "cmd/a", "first"));
     return d;
 }
 
@@ -58,7 +58,7 @@ CASE(test_queued_commands_keep_their_order_and_content)
     /* Overwrite the frame's strings, to check that the engine has copied them. */
     memset(text, 'x', 6);
     work_all(d);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"third\"}"));
+    assert_ok(deliver_as(d, "cmd/a", "third"));
     step_ms(d, 3000);
     assert_int_equal(stats(d).commands_blocked.count, 1);
     assert_string_equal(
@@ -76,14 +76,14 @@ CASE(test_qos_1_command_does_not_overtake_queued_qos_0_commands)
 {
     struct engine_fixture *d = open_full(state);
 
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"second\"}"));
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"third\"}"));
+    assert_ok(deliver_as(d, "cmd/a", "second"));
+    assert_ok(deliver_as(d, "cmd/a", "third"));
     work_all(d);
     qos = 1;
-    assert_int_equal(deliver(d, "cmd/a", "{\"id\":\"last\"}"), POSTBAG_EFULL);
+    assert_int_equal(deliver_as(d, "cmd/a", "last"), POSTBAG_EFULL);
     fake_lose(d->out, POSTBAG_ELINK, 0);
     drain(d);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"last\"}"));
+    assert_ok(deliver_as(d, "cmd/a", "last"));
     assert_string_equal(inbox(d, "id"), "first second third last");
 }
 

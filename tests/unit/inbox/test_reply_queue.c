@@ -228,8 +228,8 @@ CASE(test_replies_to_duplicate_commands_cannot_fill_the_inbox)
         .struct_size = sizeof(m), .payload = zeros, .payload_len = 300};
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     const struct postbag_frame f = {.topic = "cmd/a",
-        .payload = "{\"id\":1}",
-        .payload_len = 8,
+        .properties = &(const struct postbag_property){"id", "1"},
+        .property_count = 1,
         .response_topic = "re/1"};
 
     fill_outbox(d);
@@ -246,7 +246,7 @@ CASE(test_replies_to_duplicate_commands_cannot_fill_the_inbox)
     for (int i = 0; i < 10; i++)
         assert_ok(deliver_frame(d, &f));
     assert_int_equal(kept(d), 4);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+    assert_ok(deliver_as(d, "cmd/a", "2"));
 }
 
 int main(void)

@@ -34,7 +34,7 @@ static int set_up(void **state)
     struct fixture *f = calloc(1, sizeof(*f));
 
     f->w = world_new();
-    f->w->identity = postbag__config_default("identity");
+    f->w->identity = NULL;
     f->w->again_topics = "res/#,$iothub/methods/res/#,$aws/#";
     *state = f;
     return 0;
@@ -97,6 +97,8 @@ static void expect(struct fixture *f, const char *query, const char *values)
     assert_string_equal(postbag__col_string(&s, 0), values);
     postbag__finish(&s);
 }
+#define EVENT(id, more) \
+    "{\"specversion\":\"1.0\",\"source\":\"s\",\"id\":\"" id "\"" more "}"
 #define IDS "SELECT id AS x FROM inbox ORDER BY arrival"
 #define STATES "SELECT state || seen AS x FROM inbox ORDER BY arrival"
 #define TOPICS "SELECT topic AS x FROM outbox ORDER BY seq"
@@ -109,7 +111,7 @@ CASE(test_each_consumer_has_its_own_rules_for_command_ids_and_reply_topics)
         POSTBAG_OK);
     start(f, "any", "#");
     deliver(f, "cmd/B\xc3\xbcro/?x&xa%20b=0&a%20b=%41z&a%20b=2",
-        "{\"id\":\"j\",\"n\":5}");
+        EVENT("j", ",\"n\":5"));
     expect(f, IDS, "B\xc3\xbcro-Az j");
     expect(f, "SELECT topic AS x FROM outbox ORDER BY 1",
         "res/B\xc3\xbcro/?n=5 res/sender");
@@ -162,7 +164,7 @@ CASE(test_reply_topic_from_a_template_must_match_option_reply_topics)
 {
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "{topic:2}/x"), POSTBAG_OK);
-    deliver(f, "cmd/admin", "{\"id\":1}");
+    deliver(f, "cmd/admin", EVENT("1", ""));
     assert_int_equal(f->reply_err, POSTBAG_OK);
     expect(f, TOPICS, "");
 }
@@ -179,7 +181,7 @@ CASE(test_invalid_consumer_options_are_refused_and_change_nothing)
         assert_int_equal(SET(f, .reply_topic = bad[i]), POSTBAG_EINVAL);
     assert_int_equal(SET(f, .identity = "{topic}"), POSTBAG_EINVAL);
     assert_int_equal(SET(f, .no_identity = "maybe"), POSTBAG_EINVAL);
-    deliver(f, "cmd", "{\"id\":1}");
+    deliver(f, "cmd", EVENT("1", ""));
     expect(f, TOPICS, "res/kept");
 }
 

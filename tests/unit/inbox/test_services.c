@@ -49,9 +49,9 @@ CASE(test_rpc_request_whose_reply_topic_is_forbidden_is_logged)
 {
     d->c.reply_topics = "a/#";
     open_with_consumer(d, "#", NULL);
-    assert_ok(deliver(d, "a/rpc/request/1", "{\"id\":1}"));
+    assert_ok(deliver_as(d, "a/rpc/request/1", "1"));
     assert_null(strstr(lines, "reply_topics"));
-    assert_ok(deliver(d, "b/rpc/request/2", "{\"id\":2}"));
+    assert_ok(deliver_as(d, "b/rpc/request/2", "2"));
     assert_non_null(strstr(lines, "does not allow b/rpc/response/2"));
 }
 
@@ -62,13 +62,13 @@ CASE(test_rpc_request_whose_reply_topic_is_forbidden_is_logged)
 static void refuse_and_reconnect(struct engine_fixture *d)
 {
     open_with_consumer(d, "cmd/#", NULL);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
     sql_run(d->t.app, "BEGIN IMMEDIATE");
-    assert_int_equal(deliver(d, "cmd/a", "{\"id\":2}"), POSTBAG_EBUSY);
+    assert_int_equal(deliver_as(d, "cmd/a", "2"), POSTBAG_EBUSY);
     sql_run(d->t.app, "COMMIT");
     fake_lose(d->out, POSTBAG_ELINK, 0);
     step_ms(d, 5000);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
 }
 
 static uint32_t overtaken(struct engine_fixture *d)
@@ -83,18 +83,18 @@ static uint32_t overtaken(struct engine_fixture *d)
 CASE(test_command_that_overtakes_a_refused_one_is_reported)
 {
     refuse_and_reconnect(d);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":3}"));
+    assert_ok(deliver_as(d, "cmd/a", "3"));
     assert_non_null(strstr(lines, "before the refused one on cmd/a"));
-    assert_ok(deliver(d, "cmd/a", "{\"id\":4}"));
-    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+    assert_ok(deliver_as(d, "cmd/a", "4"));
+    assert_ok(deliver_as(d, "cmd/a", "2"));
     assert_int_equal(overtaken(d), 1);
 }
 
 CASE(test_commands_redelivered_in_order_cause_no_warning_about_their_order)
 {
     refuse_and_reconnect(d);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
-    assert_ok(deliver(d, "cmd/a", "{\"id\":3}"));
+    assert_ok(deliver_as(d, "cmd/a", "2"));
+    assert_ok(deliver_as(d, "cmd/a", "3"));
     assert_null(strstr(lines, "before the refused"));
     assert_int_equal(overtaken(d), 0);
 }
@@ -156,13 +156,13 @@ CASE(test_command_is_a_duplicate_if_only_the_request_number_differs)
          */
         {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
-    char payload[24];
+    char id[24];
 
     open_with_consumer(d, "#", NULL);
     for (unsigned i = 0; i < COUNT(topics); i++) {
-        (void)snprintf(payload, sizeof(payload), "{\"id\":%u}", i);
-        assert_ok(deliver(d, topics[i][0], payload));
-        assert_ok(deliver(d, topics[i][1], payload));
+        (void)snprintf(id, sizeof(id), "%u", i);
+        assert_ok(deliver_as(d, topics[i][0], id));
+        assert_ok(deliver_as(d, topics[i][1], id));
     }
     assert_string_equal(
         sql_text(d->t.app, "SELECT seen FROM inbox WHERE state = 'due'"
@@ -201,8 +201,10 @@ CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
 CASE(test_empty_message_that_clears_a_retained_command_is_not_stored)
 {
     const struct postbag_frame f = {.topic = "cmd/state",
-        .payload = "{\"id\":1}",
-        .payload_len = 8,
+        .payload = "on",
+        .payload_len = 2,
+        .properties = &(const struct postbag_property){"id", "1"},
+        .property_count = 1,
         .retain = 1};
 
     open_with_consumer(d, "#", NULL);

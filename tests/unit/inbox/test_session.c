@@ -138,8 +138,7 @@ static int answer_requests(struct postbag_transport *base,
     struct fake_transport *t = (struct fake_transport *)base;
 
     if (broker.redelivers_to != NULL) {
-        fake_lose(
-            t, deliver(broker.redelivers_to, "cmd/a", "{\"id\":\"2\"}"), 0);
+        fake_lose(t, deliver_as(broker.redelivers_to, "cmd/a", "2"), 0);
         return POSTBAG_OK;
     }
     for (size_t i = 0; i < count; i++) {
@@ -186,7 +185,7 @@ CASE(test_missing_suback_is_not_logged_if_the_engine_itself_disconnected)
 
     d->c.inbox_max_rows = 1;
     open_with_consumer(d, "cmd/#", NULL);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":\"1\"}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
     broker.redelivers_to = d;
     reconnect(d);
     step_ms(d, 20000);
@@ -288,7 +287,7 @@ CASE(test_commands_arrive_although_the_broker_hangs_up_on_unsubscribe)
     assert_int_equal(broker.unsubscribes, 3);
     assert_has(lines, "did not answer our UNSUBSCRIBE");
     assert_true(d->out->is_up);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
 }
 
 /* A recorded filter would cost these connections again at every start. */
@@ -335,8 +334,8 @@ CASE(test_engine_reconnects_once_the_inbox_is_below_max_bytes)
     d->c.inbox_max_rows = 4000000000u;
     d->c.inbox_max_bytes = 8;
     open_with_consumer(d, "cmd/#", handle);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
-    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+    assert_ok(deliver_as(d, "cmd/a", "1"));
+    assert_ok(deliver_as(d, "cmd/a", "2"));
     put(d);
     step_ms(d, 60000);
     assert_int_equal(d->out->count, 1);
@@ -344,7 +343,7 @@ CASE(test_engine_reconnects_once_the_inbox_is_below_max_bytes)
     work_all(d);
     step_ms(d, 3000);
     assert_int_equal(d->out->connects, 2);
-    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+    assert_ok(deliver_as(d, "cmd/a", "2"));
     assert_string_equal(inbox(d, "id"), "1 2");
 }
 

@@ -46,7 +46,6 @@ client_id = {name}
 mqtt_version = {version}
 [consumer commands]
 filter = gw/{name}/cmd/#
-identity = id
 """
 
 
