@@ -177,7 +177,8 @@ export class Reply {
     };
 }
 /**
- * Opens an existing database with better-sqlite3.
+ * Opens an existing database with better-sqlite3.  Throws if another driver in
+ * this process has it open.
  * @param {string} path
  * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
  * @returns {Database}
@@ -222,6 +223,7 @@ export function readConfig(path?: string): {
 };
 /**
  * Commits what `body` does, or rolls it back if it throws.  Calls may nest.
+ * The first use of a connection raises `synchronous` from NORMAL to FULL.
  * @template T
  * @param {Connection} db
  * @param {() => T} body

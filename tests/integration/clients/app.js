@@ -87,8 +87,10 @@ function handle(command) {
   return action ? action(command) : command.json();
 }
 
-if ("pragma" in options)
+if ("pragma" in options) {
+  postbag.transaction(db, () => {}); // the first one would undo NORMAL
   db.exec(`PRAGMA ${options.pragma}`);
+}
 const { consumer = "valve", maxAttempts, retryMs = 10 } = options;
 const inbox = new postbag.Inbox(db).on(consumer, handle,
   { maxAttempts, retryBaseMs: retryMs, retryCapMs: retryMs });

@@ -13,6 +13,7 @@ import languages
 import rig
 import test_calls
 import test_handlers
+import test_syncs
 from node_tools import FOLDER, HERE, run
 
 PACKAGES = ("nodejs>=22.16", "python>=3.12", "django>=5.1", "sqlalchemy>=2",
@@ -34,6 +35,10 @@ class Calls(NodeSqlite, test_calls.Node):
 
 
 class Handlers(test_handlers.Handlers, NodeSqlite, languages.Case):
+    pass
+
+
+class Syncs(test_syncs.Syncs, NodeSqlite, languages.Case):
     pass
 
 
