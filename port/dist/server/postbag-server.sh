@@ -65,14 +65,16 @@ keep_workers_shared() {
     done
 }
 
-# Prints the URLs of the brokers in these files, each once.
+# Prints the URLs of the brokers in these files, each once.  It omits what may be secret:
+# a query, and a list with credentials, which a worker refuses.
 broker_urls() {
     for file; do option POSTBAG_BACKEND_BROKER "$file" && echo; done |
-        tr , '\n' | awk 'NF && !seen[$1]++ { print $1 }'
+        sed '/@/d' | tr , '\n' | sed 's/?.*//' | awk '$1 ~ "://" && !seen[$1]++ { print $1 }'
 }
 
 need_broker() {
-    [ -n "$(broker_urls $options)" ] || fail "$options names no broker; set POSTBAG_BACKEND_BROKER"
+    [ -n "$(broker_urls $options)" ] ||
+        fail "$options names no broker; set POSTBAG_BACKEND_BROKER to a URL without credentials"
 }
 
 # Prints main.env's URLs for MQTT over TLS, without WebSockets.
@@ -82,7 +84,7 @@ tls_urls() {
 
 # Sets broker_host and broker_port from a URL.
 read_broker() {
-    address=$(echo "$1" | sed -E 's|^\w+://||; s|.*@||; s|/.*||')
+    address=$(echo "$1" | sed -E 's|^\w+://||; s|/.*||')
     broker_host=$(echo "$address" | sed -E 's/:[0-9]+$//')
     case $1 in
     mqtt:* | tcp:*) broker_port=1883 ;;

@@ -16,7 +16,7 @@ from email.utils import parsedate_to_datetime
 from typing import Any
 from urllib.parse import urlsplit
 
-from .. import __version__
+from .. import __version__, urls
 from ..model import Error
 from ..mqtt.endpoint import tls_context
 from . import headers
@@ -54,6 +54,11 @@ class Client:
 
     def __init__(self, url: str, headers_file: str | None, ca_file: str | None,
                  timeout_s: float) -> None:
+        credentials = Error(
+            "the URL must not have credentials; put an Authorization header"
+            " into --headers-file, and write any other @ as %40")
+        if ":" in urls.login(url):
+            raise credentials
         try:
             parts = urlsplit(url)
             self._host, self._port = parts.hostname or "", parts.port
@@ -65,13 +70,15 @@ class Client:
             raise Error("the URL is not like http://HOST[:PORT]/PATH or"
                         " https://HOST[:PORT]/PATH, in ASCII and without"
                         " blanks") from None
-        if "@" in parts.netloc:
-            raise Error("the URL must not have credentials; put an"
-                        " Authorization header into --headers-file")
+        # Without a colon after the host, the log shows at most a user's name.
+        if re.search("[@=]", parts.netloc) or (
+                re.search(r":\d*$", parts.netloc) and "@" in url
+                and urls.is_ambiguous(url)):
+            raise credentials
         self._has_tls = parts.scheme == "https"
         if ca_file and not self._has_tls:
             raise Error("--ca-file needs a URL with https://")
-        self.name = f"{parts.scheme}://{parts.netloc}"  # for the log
+        self.name = f"{parts.scheme}://" + urls.mask(parts.netloc, url)
         self._target = (parts.path or "/") + (
             parts.query and f"?{parts.query}")
         self._headers_file, self._ca_file = headers_file, ca_file
