@@ -99,6 +99,11 @@ def replace():
     shutil.copy("empty.db", PATH)
 
 
+def only_posix_locks():
+    for info in Path("/proc/self/fdinfo").iterdir():
+        assert not info.exists() or "OFDLCK" not in info.read_text()
+
+
 def many():
     for _ in range(int(os.environ["PUTS"])):
         block()
@@ -121,6 +126,7 @@ OTHERS = {
         for mode in (os.O_RDONLY, os.O_RDWR)),
     "hold": lambda: setattr(
         state, "held", [open(os.devnull) for _ in range(9)]),
+    "only-posix-locks": only_posix_locks,
     "release": lambda: state.held.clear(),
 }
 

@@ -117,7 +117,8 @@ class Copies:
 
 
 class Python(Copies, languages.Python, languages.Case):
-    pass
+    def test_second_connect_leaves_no_lock_that_sqlite_takes_for_a_copy(self):
+        self.check("connect connect only-posix-locks block")
 
 
 class Node(Copies, languages.Node, languages.Case):
