@@ -121,6 +121,29 @@ class WithBackEnd(Case):
         return done.returncode, done.stdout.strip()
 
 
+class Readme(WithBackEnd):
+    def test_program_with_a_handler_and_the_back_end_need_no_options(self):
+        code = pages.read("boards/host/examples/door.c")
+        door = self.start_gateway(self.build(code, "door.c", "cc"),
+                                  self.server.uri())
+        server = rig.Database(Path(self.folder, "backend.db"))
+        self.addCleanup(server.connection.close)
+        rig.wait_for(
+            lambda: server.rows(
+                "SELECT 1 FROM postbag_message WHERE gateway = 'gw1' AND topic"
+                " = 'gw/gw1/evt/door' AND CAST(payload AS text) = 'open'"),
+            "the message")
+        for _ in range(2):
+            self.assertEqual(self.send("open", '{"id":7}'),
+                             (ANSWERED, "opened"))
+            self.assertEqual(self.send("smash", "")[0], REJECTED)
+            self.assertIn("unknown command", self.said)
+        door.popen.stdin.close()
+        self.assertEqual(door.popen.wait(rig.WAIT_S), 0)
+        self.db_path = os.path.join(self.folder, "gateway.db")
+        self.assertEqual(self.database().value("SELECT count(*) FROM door"), 3)
+
+
 class Handlers(WithBackEnd):
     """The back end gets an answer to good and to bad commands."""
 

@@ -150,8 +150,8 @@ static int take(void)
 }
 
 /*
- * Marks the command as dead. A relay with reply_dead = 1 sends the status to
- * the command's sender.
+ * Marks the command as dead. The relay sends the status to the command's
+ * sender, subject to its option reply_dead.
  */
 static int give_up(const char *status, int is_tried, const char *why)
 {

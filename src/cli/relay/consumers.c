@@ -32,7 +32,7 @@ enum { LOGGED_LINES = 8 };
 struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
-    int reply_dead; /* the option of that name */
+    int reply_dead; /* failures are answered */
     char **argv;
     /* Prevents two runs of the program at once.  lock.db_path and lock.db_name are
      * also the handler's only record of the database's path and name. */
@@ -365,7 +365,8 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
             h = add_handler(list, s, c->engine.db_path, name);
             if (h == NULL)
                 return cli_error(CLI_ERROR, "out of memory");
-            h->reply_dead = c->engine.reply_dead != 0;
+            h->reply_dead =
+                c->engine.reply_dead != 0 || c->engine.reply_topics == NULL;
         }
         int err = subscribe(p, s, h);
         /* The library has logged the cause. */

@@ -178,6 +178,17 @@ class Programs(ConsumerCase):
         self.wait_for_log("done without a reply")
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
+    def test_sender_learns_of_too_much_output_without_any_reply_option(self):
+        self.mosquitto = self.keep(rig.Broker(self.folder))
+        self.replies = self.keep(rig.Subscriber(
+            self.folder, self.mosquitto, topic="gw/gw/res/#"))
+        self.running = self.relay(self.mosquitto.port, more=section(
+            "a", "head -c 70000 /dev/zero", "exec_max_output = 1M"))
+        self.mosquitto.wait_err("Sending SUBACK to gw-commands")
+        self.send("a", "1", reply_to="gw/gw/res/1")
+        self.assertIn("failed reason:done, but the reply",
+                      self.wait_for_replies(1)[0].properties)
+
     def test_sender_learns_that_a_command_or_its_output_is_too_large(self):
         self.start("reply_dead = 1\n", section("a", "yes"), section(
             "b", "head -c 70000 /dev/zero", "exec_max_output = 1M"))

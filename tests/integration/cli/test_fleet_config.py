@@ -160,8 +160,11 @@ class Production(Case):
         self.assertNotIn("source", result.advice)
         self.assertIn("max_bytes",
                       self.check(postbag="max_bytes = unlimited").advice)
-        self.assertIn("reply_topics is empty", self.check(
+        self.assertNotIn("repl", self.check(
             mqtt="client_id = gw\n[consumer a]\nfilter = c").advice)
+        self.assertIn("both would answer", self.check(
+            mqtt="client_id = gw\n[consumer a]\nfilter = c\n"
+            "[consumer b]\nfilter = c").err)
         self.assertIn("token", self.check(mqtt="username = A1b2").advice)
         self.assertNotIn(
             "token", self.check(mqtt="username = A1b2", mode=0o640).advice)

@@ -72,7 +72,9 @@ class Warnings(RelayCase):
         self.assertEqual(self.findings("--crit-dead", "2"),
                          {"inbox": "CRITICAL"})
         self.ask("c", "forbidden")
-        self.assertEqual(self.findings(), {"inbox": "WARNING"})
+        wait_for(lambda: "replies_dropped" in self.findings(), "the count")
+        self.assertEqual(self.findings(),
+                         {"inbox": "WARNING", "replies_dropped": "WARNING"})
 
     def test_answered_rejections_do_not_pile_up(self):
         self.start_rejecting("inbox_dead_max_rows = 3\n")

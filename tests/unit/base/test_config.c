@@ -68,6 +68,10 @@ PLAIN_CASE(test_option_that_is_zero_gets_its_default)
             assert_int_equal(*number_of(&c, &options[i]), 0);
         else if (text_of(&c, &options[i]) == &c.source) /* no client ID */
             assert_string_equal(c.source, "/gateways/postbag");
+        else if (text_of(&c, &options[i]) == &c.reply_topics)
+            assert_string_equal(c.reply_topics, "gw/postbag/res/#");
+        else if (number_of(&c, &options[i]) == &c.reply_dead)
+            assert_int_equal(c.reply_dead, 1);
         else if (options[i].kind == U32)
             assert_int_equal(*number_of(&c, &options[i]), options[i].number);
         else if (text_of(&c, &options[i]) == &c.identity)
@@ -166,6 +170,9 @@ PLAIN_CASE(test_defaults_are_within_their_ranges)
         /* A max_attempts of 0 selects the default: 12 attempts, but no limit for a
          * topic that the broker forbids. */
         if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
+            continue;
+        /* The source is derived from the client ID. */
+        if (strcmp(o->name, "source") == 0)
             continue;
         /* A dead_max_* of 0 selects a share of the disk. */
         if (strstr(o->name, "dead_max_") == o->name && o->number == 0)
