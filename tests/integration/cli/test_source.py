@@ -2,11 +2,9 @@
 """Tests the `source` with which a relay sends if its file sets none."""
 import unittest
 
-from harness import OK, RelayCase, wait_for
+from harness import OK, RelayCase
 
 import mqtt5
-
-RECEIPTS = "[postbag]\nreceipt_topic = r\n"
 
 
 class DefaultSource(RelayCase):
@@ -62,7 +60,7 @@ class DefaultSource(RelayCase):
         self.assertEqual(self.send("-c", self.config(self.port, "gw-%n")),
                          {("a", "/gateways/gw-a"), ("b", "/gateways/gw-b")})
 
-    def test_message_keeps_its_source_through_an_upgrade_and_a_fallback(self):
+    def test_repeat_keeps_its_source_through_an_upgrade_and_a_fallback(self):
         """The line `source` stands for the default of release 0.11.0."""
         old = "source = /gateways/postbag\n"
         wanted = set()
@@ -71,12 +69,10 @@ class DefaultSource(RelayCase):
                                       ("3", old, "/gateways/postbag")):
             self.put("t/a", payload)
             wanted.add((payload, source))
-            relay = self.relay(self.port, more=RECEIPTS + line)
-            arrived = set()
-            wait_for(lambda: arrived.update(self.sent())
-                     or len(arrived) >= len(wanted), "the messages")
-            self.assertEqual(relay.stop(), OK)
-            self.assertEqual(arrived, wanted)
+            ini = self.config(self.port, more=f"[postbag]\nkeep_rows = 9\n{line}")
+            self.assertEqual(self.send("-c", ini), {(payload, source)})
+            self.ok("replay", self.db, "--from", "1")
+            self.assertEqual(self.send("-c", ini), wanted)
 
 
 if __name__ == "__main__":
