@@ -97,6 +97,7 @@ static void check_parts(const uint8_t *data, size_t size)
 
     MUST(line != NULL);
     check_span(ini_literal(line), line);
+    check_span(ini_name(line, &is_quoted), line);
     check_span(ini_value(line, 0, &is_quoted), line);
     check_span(ini_value(line, 1, &is_quoted), line);
     for (int kind = QUANTITY_COUNT; kind <= QUANTITY_MQTT_VERSION; kind++)

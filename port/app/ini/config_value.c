@@ -3,10 +3,10 @@
  * Extracts an option's value from its line in the configuration file.
  *
  * Normally, quotes and a trailing # comment are removed, and the word "none"
- * unsets the option.  But release 0.1.0 took quotes, # comments and "none" as
- * part of the value.  A device that was set up with that release could lose its
- * login, session or data if such a value changed.  So identities (such as
- * client_id), secrets and the paths of existing files are read literally.
+ * unsets the option.  But a device loses its login, session or data if we cut a value
+ * that really has those characters.  So secrets and the paths of existing files are
+ * read literally, and identities (such as client_id) lose only what is clearly a pair
+ * of quotes or a comment.
  */
 #include "ini/config_value.h"
 
@@ -82,7 +82,7 @@ static const char *surplus(
 
     if (is_quoted)
         return "is read as written: its quotes are part of the value";
-    if (literal.len == plain.len)
+    if (literal.len <= plain.len)
         return NULL;
     if (after < end && after + text_blanks(after, (size_t)(end - after)) < end)
         return "is read as written: what looks like a comment is part of the"
@@ -122,6 +122,18 @@ static struct config_value exec_value(const char *rest)
     return value;
 }
 
+static struct config_value identity_value(
+    const struct option_row *o, const char *rest, struct span plain)
+{
+    int is_quoted;
+    struct config_value value = {.span = ini_name(rest, &is_quoted)};
+
+    if (!is_quoted)
+        value.warning =
+            literal_warning(o, value.span, surplus(value.span, plain, 0));
+    return value;
+}
+
 struct config_value config_value_read(
     const struct option_row *o, const char *rest)
 {
@@ -139,7 +151,9 @@ struct config_value config_value_read(
 
     if (strcmp(o->name, "exec") == 0 && !is_none)
         return exec_value(rest);
-    if (is_identity(o) || is_opaque(o) ||
+    if (is_identity(o))
+        return identity_value(o, rest, plain);
+    if (is_opaque(o) ||
         (is_path(o) && (extra != NULL || is_none) && exists(literal)))
         return (struct config_value){
             .span = literal, .warning = literal_warning(o, literal, extra)};

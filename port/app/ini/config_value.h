@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Extracts an option's value from a configuration line.  For most options, comments
- * and quotes are removed, and "none" means unset.  Some values are taken exactly as
- * written instead: identities such as client_id, secrets, and paths of files that
- * exist.
+ * and quotes are removed, and "none" means unset.  Secrets, and paths of files that
+ * exist, are taken exactly as written instead.  For identities, see ini_name.
  */
 #ifndef POSTBAG_INI_CONFIG_VALUE_H
 #define POSTBAG_INI_CONFIG_VALUE_H

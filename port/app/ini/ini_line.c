@@ -109,3 +109,27 @@ struct span ini_value(const char *rest, int has_filters, int *is_quoted)
     *is_quoted = inside.text != NULL;
     return *is_quoted ? inside : trim(rest, comment_at(rest, len, has_filters));
 }
+
+struct span ini_name(const char *rest, int *is_quoted)
+{
+    size_t len = strlen(rest);
+    struct span inside = unquote(trim(rest, len));
+    struct span name = ini_literal(rest);
+
+    *is_quoted = inside.text != NULL;
+    if (*is_quoted)
+        return inside;
+    for (const char *at = rest; at < name.text + name.len; at++) {
+        const char *mark = at + text_blanks(at, strlen(at));
+
+        /* The end of the line counts as a blank, since editors hide the difference. */
+        if (mark > at && mark[0] == '#' &&
+            (mark[1] == '\0' || text_blanks(mark + 1, strlen(mark + 1)) > 0)) {
+            name.len = at > name.text ? (size_t)(at - name.text) : 0;
+            break;
+        }
+        if (mark > at)
+            at = mark - 1;
+    }
+    return name;
+}

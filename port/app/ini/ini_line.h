@@ -23,7 +23,7 @@ struct ini_line {
 
 struct ini_line ini_line_read(const char *line);
 
-/* Returns the value in `rest` as release 0.1.0 read it.  The value ends at a
+/* Returns the value in `rest` as it is written.  The value ends at a
  * semicolon that follows a blank.  Only ASCII white space is trimmed. */
 struct span ini_literal(const char *rest);
 
@@ -33,6 +33,10 @@ struct span ini_literal(const char *rest);
  * of a filter or of a topic level is then a wildcard, and does not begin a
  * comment. */
 struct span ini_value(const char *rest, int has_filters, int *is_quoted);
+
+/* Like ini_value, for a name such as a client ID.  A # begins a comment only if it
+ * has a blank on both sides, so "gateway #12" is a name. */
+struct span ini_name(const char *rest, int *is_quoted);
 
 /* Returns 1 if `s` equals `word`, ignoring case. */
 int span_is(struct span s, const char *word);

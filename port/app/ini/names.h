@@ -28,6 +28,7 @@
 #define ini_consumer_configure postbag__ini_consumer_configure
 #define ini_line_read postbag__ini_line_read
 #define ini_literal postbag__ini_literal
+#define ini_name postbag__ini_name
 #define ini_read postbag__ini_read
 #define ini_transports_new postbag__ini_transports_new
 #define ini_value postbag__ini_value

@@ -56,14 +56,15 @@ static uint32_t below(uint64_t limit)
 static const char *const blanks[] = {"", " ", "\t", "    ", "\xC2\xA0"};
 static const char *const comments[] = {"", " # note", "\t; it's \"so\""};
 
-static int is_literal(const struct option_row *o)
+#define NAMES " client_id username psk_identity source "
+#define LITERALS " password key_password will_payload "
+
+static int is_among(const struct option_row *o, const char *names)
 {
     char word[80];
 
     (void)snprintf(word, sizeof(word), " %s ", o->name);
-    return strstr(" client_id username psk_identity source password"
-                  " key_password will_payload ",
-               word) != NULL;
+    return strstr(names, word) != NULL;
 }
 
 static void write_name(FILE *to, const char *name)
@@ -128,7 +129,12 @@ static void write_value(FILE *to, int i)
     const struct option_row *o = &option_rows[i];
     const char *quote = PICK(quotes);
 
-    if (is_literal(o)) {
+    if (is_among(o, NAMES)) {
+        texts[i] = new_text(o, quote[0] == '\0' ? "ab#\"'=:" : "ab #;=:");
+        (void)fprintf(to, " %s%s%s%s", quote, texts[i], quote, PICK(comments));
+        return;
+    }
+    if (is_among(o, LITERALS)) {
         texts[i] = new_text(o, "ab #\"'=:");
         quote = strlen(texts[i]) > 1 ? quote : "";
         if (quote[0] != '\0')
@@ -156,8 +162,8 @@ static void write_option(FILE *to, int i)
     /* health_topic never gets a value, because it conflicts with will_topic. */
     if (is_required || (below(4) > 0 && strcmp(o->name, "health_topic") != 0))
         write_value(to, i);
-    else if (o->is_text && o->standard[0] == '\0' && !is_literal(o) &&
-             strcmp(o->name, "will_topic") != 0)
+    else if (o->is_text && o->standard[0] == '\0' &&
+             !is_among(o, NAMES LITERALS) && strcmp(o->name, "will_topic") != 0)
         (void)fputs(below(2) ? " none" : "None # so far", to);
 }
 

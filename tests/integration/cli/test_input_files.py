@@ -79,16 +79,36 @@ class Configuration(Case):
         self.assertEqual(result.returncode, OK, result.err)
 
     def test_odd_looking_credentials_are_read_as_written_with_a_warning(self):
-        for key in ("client_id", "username", "password", "will_payload"):
-            for value, how in (('"abc"', "its quotes"), ("none", '"none"'),
-                               ("abc # d", "what looks like a comment"),
-                               ("abc\u00a0", "a no-break")):
+        names = (("none", '"none"'), ("abc #d", "what looks like a comment"),
+                 ("abc\u00a0", "a no-break"))
+        secrets = (*names, ('"abc"', "its quotes"),
+                   ("abc # d", "what looks like a comment"))
+        for key, cases in (("client_id", names), ("username", names),
+                           ("password", secrets), ("will_payload", secrets)):
+            for value, how in cases:
                 result = self.check(
                     f"{self.head}{MQTT}will_topic = w\n{key} = {value}\n")
                 self.assertEqual(result.returncode, OK, result.err)
                 self.assertIn(f":7: warning: {key} is read as written: {how}",
                               result.err)
                 self.assertNotIn("abc", result.err.replace(self.folder, ""))
+
+    def test_name_loses_its_quotes_and_its_remark(self):
+        for written, name in (
+                ('"gw1"', "gw1"), ("'gw1' ; a", "gw1"), ('"gw1" # "a"', "gw1"),
+                ("\u201cgw1\u201d", "gw1"), ("gw1    # hall 2", "gw1"),
+                ("gw1\t#\thall", "gw1"), ("gw1\u00a0# a", "gw1"),
+                ("gw1 #", "gw1"), ("gw1 # \r", "gw1"), ('"a # b"', "a # b"),
+                ("gateway #12", "gateway #12"), ("gw# 1", "gw# 1"),
+                ("gateway #12 # a", "gateway #12"), ('3" pipe # a', '3" pipe'),
+                ('"a" and "b"', '"a" and "b"'), ('"none"', "none")):
+            with self.subTest(written):
+                result = self.run_cli("config", "name", "-c", self.file(
+                    "c.ini", f"{self.head}{MQTT}client_id = {written}\n"))
+                self.assertEqual(result.out, name + "\n")
+                self.assertEqual("warning" in result.err, "#12" in name)
+        self.refused(USAGE, "client_id is missing", "config", "-c", self.file(
+            "c.ini", f"{self.head}{MQTT}client_id = # to do\n"))
 
     def test_option_keywords_are_accepted_in_upper_case(self):
         result = self.check(self.head + "envelope = RAW\n" + MQTT)
@@ -117,6 +137,18 @@ class Running(Case):
             self.assertEqual(result.returncode, OK, result.err)
             self.assertEqual(self.status()["pending"], 0)
         self.ok("relay", self.db, "--uri", "tls://[::1]:8883/", "--check")
+
+    def test_broker_sees_the_names_of_each_section_without_quotes(self):
+        remote, local = self.broker(), self.broker()
+        relay = Relay(self.file("c.ini", (
+            f"{self.head}[mqtt]\nuri = {remote.uri()}\n"
+            'client_id = "gw1"\nusername = me # hall 2\n'
+            f"[forward site]\nuri = {local.uri()}\nfilter = a/#\n"
+            "client_id = in # ours\nusername = 'you'\n")), self.path("log"))
+        self.addCleanup(relay.close)
+        remote.wait_err("New client connected", 2)  # both write to one log
+        for name, user in ("gw1", "me"), ("in", "you"):
+            self.assertRegex(remote.err(), rf" as {name} \(.*u'{user}'\)")
 
     def test_comment_after_db_path_is_ignored_unless_part_of_a_file_name(self):
         text = (self.head.replace("gw.db", "gw.db  # ours") +

@@ -271,7 +271,8 @@ class OddInput(SetupCase):
     def test_names_with_special_characters_reach_the_broker_intact(self):
         broker = self.broker("allow_anonymous true", "log_type all")
         for i, name in enumerate(("a b", "Zähler 7", "a;b=c", "[x]", "'q'",
-                                  'a"b', "none", "$HOME", "%n%s", "$(id)")):
+                                  'a"b', "none", "$HOME", "%n%s", "$(id)",
+                                  '"q"', "a ;b")):
             with self.subTest(name):
                 self.ini = self.path(f"{i}.ini")
                 self.setup("--name", name, url=broker.uri())
@@ -280,6 +281,14 @@ class OddInput(SetupCase):
                 self.assertIn(f"from {name} (d0, q1, r0, m1, "
                               f"'gw/{name}/health'", broker.err())
                 self.assertIn(f"\tgw/{name}/cmd/# (QoS 1)", broker.err())
+
+    def test_user_names_reach_the_broker_intact(self):
+        broker = self.broker("allow_anonymous true", "log_type all")
+        for i, name in enumerate(('"u"', "u # 1", "u #2", "u #")):
+            self.ini = self.path(f"{i}.ini")
+            self.setup("--name=a", "--username", name, url=broker.uri())
+            self.run_cli("doctor", "--end-to-end", "-c", self.ini)
+            self.assertIn(f"u'{name}')", broker.err())
 
     def test_paths_with_special_characters_are_written_and_quoted_intact(self):
         for name in ("a b", "a #b", "a ;b", "it's", '"x" #', "'\" ;x", "%n",
@@ -301,8 +310,8 @@ class OddInput(SetupCase):
                 ('"/"', "--name", "a/b"), ('"#"', "--name", "#"),
                 ('"+"', "--username", "a+b"), ('","', "--name", "a,b"),
                 ("empty", "--name", ""), ("longer", "--name", "x" * 201),
-                ("cannot be written", "--name", "a ;b"),
-                ("cannot be written", "--name", " a"),
+                ("cannot be written", "--name", "'\"\u201d ;b"),
+                ("with a blank", "--name", " a"),
                 ("pattern", "--name", "a", "--db", self.path("*.db")),
                 ("must name a file", "--name", "a", "--db", self.folder),
                 ("same file", "--name", "a", "--db", self.ini),

@@ -53,6 +53,12 @@ class Config:
             self.assertEqual(self.read(path),
                              ["SN-0003", "/data/ü SN-0003.db"])
 
+    def test_read_config_gives_the_name_without_quotes_or_a_remark(self):
+        for written in '"gw1"', "gw1    # hall 2":
+            Path(self.folder, "gateway.ini").write_text(
+                f"[postbag]\ndb = /a.db\n[mqtt]\nclient_id = {written}\n")
+            self.assertEqual(self.read("gateway.ini"), ["gw1", "/a.db"])
+
     def test_read_config_without_a_path_lets_postbag_find_the_file(self):
         folder = self.mock("""printf '{"name":"%s","db":"a","new":1}' "$*" """)
         self.assertEqual(self.read(folder=folder), ["config -o json", "a"])
