@@ -109,6 +109,7 @@ class File(SetupCase):
                        url="ssl://broker.example.com:8883")
             ours = options(self.text())
             self.assertEqual(ours.pop("inbox_max_bytes"), "64M")
+            self.assertEqual(ours.pop("identity"), "id")  # for a fallback
             self.assertEqual(
                 ours, options(pages.read(f"port/dist/{name}.ini")))
 
