@@ -4,6 +4,7 @@ systemd. The gateway gw1 runs the Python guide's program, and gw2 the starter.
 
 The commands run as the pages have them. Only the gateways' timers are shorter.
 """
+import contextlib
 import os
 import re
 import shutil
@@ -89,6 +90,18 @@ class Case(harness.CliTest):
         self.machines.append(machine)
         self.addCleanup(machine.remove)
         return machine
+
+    @contextlib.contextmanager
+    def journals_on_failure(self):
+        try:
+            yield
+        except AssertionError:
+            for machine in self.machines:
+                if machine.shell:
+                    print(machine.shell.type(
+                        "journalctl -n 25 -u 'postbag*' -u firmware -u app"
+                        " -u mosquitto -u traffic")[1])
+            raise
 
     def use_released_gateways(self):
         self.source = git_history.checkout(git_history.LAST)
@@ -436,7 +449,7 @@ class Fleet(Case):
             check(self.starter.shell)
 
     def test_path_from_the_starter_to_a_fleet(self):
-        try:
+        with self.journals_on_failure():
             for step in (self.install_the_server, self.add_the_gateways,
                          self.let_the_service_and_staff_in,
                          self.revoke_ten_in_a_loop,
@@ -448,13 +461,6 @@ class Fleet(Case):
                          self.start_the_starter_in_each_folder):
                 print(time.strftime("%T"), step.__name__, flush=True)
                 step()
-        except AssertionError:
-            for machine in self.machines:
-                if machine.shell:
-                    print(machine.shell.type(
-                        "journalctl -n 25 -u 'postbag*' -u firmware -u app"
-                        " -u mosquitto")[1])
-            raise
 
 
 class Upgrade(Case):
