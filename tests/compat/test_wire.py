@@ -6,6 +6,7 @@ released relay sent from a sample database.
 """
 import os
 
+import breaks
 import release
 import rig
 import wire
@@ -50,7 +51,8 @@ class Wire(release.Case):
                 if ("compress" in sample["options"]
                         and os.environ["POSTBAG_WITH_ZLIB"] != "1"):
                     self.skipTest("built without zlib")
-                sent = self.sent(name, sample["database"], sample["options"])
+                sent = self.sent(name, sample["database"], {
+                    "source": breaks.DEFAULT_SOURCE, **sample["options"]})
                 self.assertCountEqual(wire.without_additions(sent),
                                       sample["sent"])
 
