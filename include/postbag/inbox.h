@@ -306,8 +306,8 @@ struct postbag_put_off {
  * Count a failed attempt, and postpone the command by a random backoff.  After
  * the last attempt, the command becomes dead instead.  This call uses its own
  * transaction, so roll yours back first.  If how->reason is NULL, no reply is
- * sent, even with option reply_dead.  So give a reason, or the sender may hold back
- * its later commands.
+ * sent, even with option reply_dead.  So give a reason, or the sender may wait in
+ * vain.
  *
  * You can also count an attempt in advance.  Call this function before you start on
  * a command, and finish with postbag_inbox_done() as usual.  That helps in two cases:

@@ -31,6 +31,13 @@
     " response_topic = NULL, correlation_data = NULL, headers = NULL," \
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
+/* Begins a query with the table c(name).  It has each consumer in the inbox, even a
+ * removed one, and costs an index lookup for each. */
+#define POSTBAG__INBOX_CONSUMERS \
+    "WITH RECURSIVE c(name) AS (SELECT min(consumer) FROM main.inbox" \
+    "  UNION ALL SELECT (SELECT min(consumer) FROM main.inbox" \
+    "   WHERE consumer > name) FROM c WHERE name NOT NULL)"
+
 /* Add this to an UPDATE that shrinks a row, so that the freed space can be reused.
  * SQLite merges half-empty pages only when it deletes a row.  An assignment to the
  * primary key makes SQLite delete and reinsert the row.  The cost is one more write

@@ -44,6 +44,11 @@
 #define KEPT_TOTAL \
     "ifnull((SELECT total FROM main.inbox_reply ORDER BY n DESC LIMIT 1), 0)"
 
+/* The rows of inbox_dead_reply that still count, as r, with their commands. */
+#define DEAD_REPLIES \
+    " FROM main.inbox JOIN main.inbox_dead_reply r USING (arrival)" \
+    " WHERE state = 'dead' AND ifnull(processed_ms, received_ms) = r.dead_ms"
+
 /* ---- writing ----------------------------------------------------------- */
 
 int postbag__reply_store(struct db *db, int64_t arrival,
@@ -189,9 +194,8 @@ static int find_dead(
     int found = SQL_SELECT(db, &out->row,
         "SELECT json_patch('{}', json_object('status', r.status, 'reason', "
         "r.reason)),"
-        " reply_id FROM main.inbox JOIN main.inbox_dead_reply r USING (arrival)"
-        " WHERE consumer = ?1 AND source = ?2 AND id = ?3 AND state = 'dead'"
-        " AND ifnull(processed_ms, received_ms) = r.dead_ms",
+        " reply_id" DEAD_REPLIES
+        " AND consumer = ?1 AND source = ?2 AND id = ?3",
         POSTBAG__INBOX_NAME(a));
     out->message.struct_size = sizeof(out->message);
     if (found != 1)
@@ -222,21 +226,19 @@ int postbag__reply_find(
     return err == 0 ? find_dead(db, a, out) : err;
 }
 
-int postbag__reply_is_missing(struct db *db, const struct inbox_arrival *a)
+int postbag__reply_is_missing(struct db *db, int64_t arrival)
 {
-    int64_t arrival = 0;
     int found = 0;
     int is_silent = SQL_FIND(db,
-        "SELECT arrival FROM main.inbox WHERE consumer = ?1 AND source = ?2"
-        " AND id = ?3 AND state IN ('done', 'dead') AND result IS NULL"
-        " AND ifnull(error, '') NOT IN (?4, ?5)",
-        POSTBAG__INBOX_NAME(a), SQL_TEXT(INBOX_REPLY_DELETED),
-        SQL_TEXT(INBOX_REPLY_TOO_LARGE), SQL_TO(&arrival));
+        "SELECT 1 FROM main.inbox WHERE arrival = ?1"
+        " AND state IN ('done', 'dead') AND result IS NULL"
+        " AND ifnull(error, '') NOT IN (?2, ?3)",
+        SQL_INT(arrival), SQL_TEXT(INBOX_REPLY_DELETED),
+        SQL_TEXT(INBOX_REPLY_TOO_LARGE));
 
     if (is_silent == 1 && postbag__has_column(db, "inbox_dead_reply", "status"))
-        found = SQL_FIND(db,
-            "SELECT 1 FROM main.inbox_dead_reply WHERE arrival = ?1",
-            SQL_INT(arrival));
+        found = SQL_FIND(
+            db, "SELECT 1" DEAD_REPLIES " AND arrival = ?1", SQL_INT(arrival));
     if (is_silent == 1 && found == 0 && postbag__has_kept_table(db))
         found =
             SQL_FIND(db, "SELECT 1 FROM main.inbox_reply WHERE arrival = ?1",

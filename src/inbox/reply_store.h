@@ -30,8 +30,9 @@
 POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id);
 
-/* Returns 1 if this command has ended without any reply, else 0 or an error. */
-int postbag__reply_is_missing(struct db *db, const struct inbox_arrival *a);
+/* Returns 1 if this command has ended, and no reply reports that ending.  Otherwise
+ * returns 0, or an error. */
+int postbag__reply_is_missing(struct db *db, int64_t arrival);
 
 /* Stores a dead command's reply, to answer repeats of the command.  `headers` is the
  * reply's JSON object, which may have a reason. */

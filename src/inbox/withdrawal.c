@@ -29,14 +29,11 @@ static int require(int found, enum withdrawal_verdict otherwise)
     return found < 0 ? found : found ? WITHDRAWAL_DONE : (int)otherwise;
 }
 
-/* The recursive part finds each consumer, even a removed one, by an index lookup. */
 static int check_absent(struct db *db, const struct withdrawal *w)
 {
     /* clang-format off */
     return require(SQL_FIND(db,
-        "WITH RECURSIVE c(name) AS (SELECT min(consumer) FROM main.inbox"
-        "  UNION ALL SELECT (SELECT min(consumer) FROM main.inbox"
-        "   WHERE consumer > name) FROM c WHERE name NOT NULL)"
+        POSTBAG__INBOX_CONSUMERS
         " SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM c CROSS JOIN main.inbox"
         "  ON consumer = name AND source = ?2 AND id = " GIVEN("id")
         "  AND NOT " IS_WITHDRAWN ")",

@@ -132,6 +132,22 @@ class Short(Case):
         self.assertEqual(self.call("send", "b", "echo", "-mhi", "--wait"),
                          "hi")
 
+    def test_reply_replaces_the_gateways_own_done_but_no_other_reply(self):
+        broker = self.broker()
+        self.start("run", broker.uri())
+        self.call("send", "a", "slow", "-mx", "--id", "c1")
+        for number, (payload, status, outcome) in enumerate((
+                ("", "done", (b"", "the gateway reports: done")),
+                ("result", "", (b"result", None)),
+                ("", "done", (b"result", None))), 1):
+            self.publish(broker, "gw/a/res/backend", payload, *(
+                word for pair in (("id", str(number)), ("causationid", "c1"),
+                                  ("status", status))
+                for word in ("-D", "publish", "user-property", *pair)))
+            self.rows(number, "SELECT 1 FROM postbag_message")
+            self.assertEqual(self.rows(
+                1, "SELECT reply, detail FROM postbag_command"), [outcome])
+
     def test_gateway_that_drains_an_old_backlog_and_stops_is_only_away(self):
         """The broker refuses a message of gateway b, which must show."""
         Path("acl").write_text("topic readwrite gw/#\n")

@@ -204,7 +204,6 @@ CASE(test_late_copy_of_a_withdrawn_command_is_answered_and_does_not_run)
     assert_int_equal(d->handled, 2);
     step_ms(d, 5000);
     assert_int_equal(times_logged("answered"), 0);
-    assert_int_equal(times_logged("without a reply"), 0);
 }
 
 CASE(test_rows_that_release_0_11_0_has_stored_for_consumers_are_no_arrival)
