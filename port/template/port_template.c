@@ -209,6 +209,7 @@ static int storage_check(void *ctx, const char *path)
    inherit_access,
    make_directory     The files and folders that Postbag creates do not get the
                       database's owner and mode.
+   create_file        SQLite chooses who can read a new database.
    deflate            Option compress is refused.
    is_copy_on_write   The database's free pages always count as room.
    is_clock_unsynced  No message gets timequality=unsynced.

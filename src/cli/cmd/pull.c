@@ -9,6 +9,7 @@
 
 #include "base/topicfilter.h"
 #include "cmd/cmd.h"
+#include "common/cli.h"
 #include "common/when.h"
 #include "inbox/consumer_store.h"
 #include "ini/quantity.h"
@@ -125,7 +126,7 @@ static void print_json(const struct postbag_command *cmd)
 
 static int save_payload(const char *path, const struct postbag_command *cmd)
 {
-    FILE *to = fopen(path, "wbe");
+    FILE *to = cli_open_private(path, "wbe");
 
     if (to == NULL)
         return cli_errno(CLI_ERROR, path);

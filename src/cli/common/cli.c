@@ -94,3 +94,11 @@ int cli_parse_id(struct postbag_id *out, const char *text)
         " 0193e5a2-7c41-7b3e-9f10-5d2c8a6b4e07",
         text);
 }
+
+FILE *cli_open_private(const char *path, const char *mode)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    port->create_file(port->ctx, path);
+    return fopen(path, mode);
+}

@@ -3,6 +3,8 @@
 #ifndef POSTBAG_CLI_CLI_H
 #define POSTBAG_CLI_CLI_H
 
+#include <stdio.h>
+
 #include "common/args.h"
 #include "common/error.h"
 #include "postbag/admin.h"
@@ -27,6 +29,10 @@ int cli_finish(
  * because the relay that serves the consumer may start later.  Does nothing if
  * `name` is NULL. */
 void cli_warn_of_consumer(struct postbag_admin *a, const char *name);
+
+/* Like fopen, for writing a file with payloads.  Only the owner and the group can read
+ * a new file. */
+FILE *cli_open_private(const char *path, const char *mode);
 
 /* Parse a message id.  Returns an exit code. */
 int cli_parse_id(struct postbag_id *out, const char *text);

@@ -119,6 +119,18 @@ CASE(test_sqlite_connection_is_set_up_from_the_options)
     assert_true(wal.st_size > 0);
 }
 
+CASE(test_other_users_cannot_read_a_new_database)
+{
+    const mode_t mask = umask(022);
+    struct stat file;
+
+    assert_ok(open_at(nowhere));
+    assert_int_equal(umask(mask), 022);
+    assert_ok(postbag_app_close(app, 0));
+    assert_ok(stat(t.path, &file));
+    assert_int_equal(file.st_mode & 0777, 0640);
+}
+
 /* Rewrites a table of 200 kB in 60 commits. */
 static int migrate(void *wal, struct postbag_app *opened)
 {

@@ -82,7 +82,7 @@ class Check(RelayCase):
 
     def test_firmware_and_relay_give_the_same_warnings(self):
         relay, firmware = self.both(
-            mqtt=f"username = 'u'\npassword_file = {self.path('absent')}\n"
+            mqtt=f"username = u #1\npassword_file = {self.path('absent')}\n"
                  + CONSUMER)
         for words in ("gw.ini:8: warning: username", "password_file: ",
                       "db: ", "for production"):

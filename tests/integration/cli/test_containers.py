@@ -28,7 +28,6 @@ class Containers(RelayCase):
     def setUp(self):
         super().setUp()
         os.chmod(self.folder, 0o755)
-        os.chmod(self.db, 0o644)
         os.mkdir(self.path("box"))
         self.inside = self.path("box/gw.db")
         self.place = [self.inside, "--run-dir", self.path("box/run")]
@@ -75,7 +74,7 @@ class Containers(RelayCase):
         boot = self.write("boot", f"{uuid.uuid4()}\n")
         # Run a copy of postbag, because user 4711 may have no access to the
         # build tree.
-        stranger = ("setpriv", "--reuid=4711", "--regid=4711",
+        stranger = ("setpriv", "--reuid=4711", f"--regid={os.getegid()}",
                     "--clear-groups", shutil.copy(POSTBAG, self.folder))
         with self.subTest("another path"):
             self.assert_healthy(self.place)
@@ -84,7 +83,7 @@ class Containers(RelayCase):
         with self.subTest("another boot id"):
             self.assert_healthy(
                 same_path, script=f"mount --bind {boot} {BOOT_ID}")
-        with self.subTest("another user, who may only read"):
+        with self.subTest("another user of the group, who may only read"):
             self.assert_healthy(self.place, stranger, options="ro")
 
     def test_check_in_a_container_reports_an_offline_or_killed_relay(self):

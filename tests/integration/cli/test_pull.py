@@ -62,6 +62,7 @@ class Pull(ConsumerCase):
         self.send("a", "c1", BINARY, "-D", "publish", "correlation-data", "x")
         self.assertEqual(waiting.communicate(timeout=DEADLINE_S)[0], b"1\n")
         self.assertEqual(self.read("payload"), BINARY)
+        self.assertFalse(Path(self.path("payload")).stat().st_mode & 0o037)
         self.ok("inbox", "done", self.db, "1", "-f", "-", *ALLOW,
                 "--content-type", "a/b", "--sector-padding", stdin=BINARY)
         self.send("a", "c1", BINARY, "-D", "publish", "correlation-data", "x")
