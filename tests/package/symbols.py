@@ -27,9 +27,12 @@ def promised():
     for path in glob.glob(f"{PREFIX}/include/postbag/*.h"):
         stem = os.path.basename(path)[:-2]
         with open(path, encoding="utf-8") as file:
-            functions = Source(path, file.read()).functions()
+            text = file.read()
+        # A macro may give a function a name with a version.
+        renamed = dict(re.findall(r"#define (\w+) (\1_v\d+)", text))
         names[LIBRARY_OF_HEADER.get(stem, "postbag")] |= {
-            function.name for function in functions}
+            renamed.get(function.name, function.name)
+            for function in Source(path, text).functions()}
     return names
 
 
