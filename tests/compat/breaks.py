@@ -13,6 +13,9 @@ REMOVED = {
 COMMAND_EDITS = {" --offline": " --offline --remote"}
 # A file without `source` gets this value as its upgrade step.
 DEFAULT_SOURCE = "/gateways/postbag"
+# A gateway whose commands have their ids only in the payload or the
+# Correlation Data gets this value of `identity` as its upgrade step.
+DEFAULT_IDENTITY = "cloudevents,id,correlation,json:$.id"
 # Only binaries of 0.7.0 or older need these symbols.
 OLD_PORTS = {"postbag_linux_port",
              *(f"postbag_linux_port_v{number}" for number in range(2, 6))}
