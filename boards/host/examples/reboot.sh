@@ -4,6 +4,8 @@
 #
 #     exec = reboot.sh COMMAND...
 #
+# Send it with `--key reboot`, so that other commands do not wait for it.
+#
 # The reboot cuts the first run short, so the relay runs this again.  A file
 # tells that run whether the boot id has changed since the command began.  It
 # has a line for each command, because others can start during the shutdown.

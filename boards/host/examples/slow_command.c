@@ -2,6 +2,7 @@
 /* Firmware with a slow command.  "leak_test" watches a tank for {"seconds":30} and
  * replies with the loss, while "ping" is still answered at once.  Copy it for a
  * download, or for other work that may be repeated: after a kill, it runs again.
+ * Send it with "--key leak_test", or the back end makes other commands wait for it.
  * For a motor or a lock, see "Choose a design" in docs/commands.md.
  * Argument: a configuration file from postbag setup. */
 #define _POSIX_C_SOURCE 200809L

@@ -31,8 +31,8 @@ class Rules(Server):
         self.receive(health(inbox=mark) if mark else health())
 
     def insert(self, name="x"):
-        self.sql("INSERT INTO postbag_command(id, gateway, name)"
-                 " VALUES (?, 'a', ?)", name, name)
+        self.sql("INSERT INTO postbag_command(id, gateway, name, key)"
+                 " VALUES (?, 'a', ?, ?)", name, name, name)
 
     def send(self, name="x"):
         self.insert(name)
