@@ -34,7 +34,8 @@ import psycopg
 
 sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/support"))
+sys.path += [str(ROOT / "tests/support"),
+             str(ROOT / "boards/host/examples/backend")]
 import git_history  # noqa: E402
 import rig  # noqa: E402
 import servers  # noqa: E402
