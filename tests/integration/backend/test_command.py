@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import os
 import shutil
 import signal
 import sqlite3
@@ -108,6 +109,29 @@ class Case(rig.Case):
 
 
 class Short(Case):
+    def test_only_new_files_get_the_mode_0640_less_the_umask(self):
+        def assert_modes(name, mode):
+            worker = self.start("run", broker.uri(), "--db", name)
+            self.assertEqual(
+                {each.name: each.stat().st_mode & 0o777
+                 for each in Path().glob(f"{name}*")},
+                {name + ending: mode for ending in (
+                    "", "-wal", "-shm", "-worker")}
+                | {f"{name}-seal": mode & 0o640})
+            self.assertEqual(worker.end(), 0)
+
+        broker = self.keep(rig.DefaultBroker(self.folder))
+        self.addCleanup(os.umask, os.umask(0o077))
+        assert_modes("private.db", 0o600)
+        os.umask(0)
+        assert_modes("new.db", 0o640)
+        for name in "new.db", "new.db-worker":
+            os.chmod(name, 0o664)
+        assert_modes("new.db", 0o664)
+        os.symlink("target.db", "link.db")
+        self.call("init", "--db", "link.db")
+        self.assertEqual(os.stat("target.db").st_mode & 0o777, 0o640)
+
     def test_receipts_and_commands_work_in_clean_sessions(self):
         broker = self.broker()
         self.start("run", broker.uri())

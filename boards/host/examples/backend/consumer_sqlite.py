@@ -5,6 +5,7 @@
     consumer_sqlite.py HOST PORT CLIENT_ID TOPIC_FILTER DATABASE
 """
 import json
+import os
 import sqlite3
 import sys
 
@@ -113,6 +114,7 @@ class SqliteStore:
 
 def main(host: str, port: str, client_id: str, topic_filter: str,
          path: str) -> None:
+    os.umask(os.umask(0o077) | 0o027)  # Other users must not read the data.
     postbag_events.run(SqliteStore(path), host, int(port), client_id,
                        topic_filter)
 

@@ -84,6 +84,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def main(port: str, path: str) -> None:
+    os.umask(os.umask(0o077) | 0o027)  # Other users must not read the data.
     Handler.token, Handler.path_of_db = os.environ["PUSH_TOKEN"], path
     with contextlib.closing(sqlite3.connect(path)) as db:
         db.executescript(TABLES)

@@ -7,6 +7,7 @@ disconnected worker stands by.
 """
 import contextlib
 import fcntl
+import functools
 import logging
 import os
 import signal
@@ -18,6 +19,7 @@ from collections.abc import Iterator
 
 from .. import __version__
 from ..db.database import Database
+from ..db.sqlite import FILE_MODE
 from ..model import Error, printable
 
 POLL_S = 0.25
@@ -89,7 +91,8 @@ def only_worker(path: str, ending: str, waits: bool) -> Iterator[None]:
     """Locks a file beside an SQLite database."""
     problem = f"{path} already has a worker"
     remedy = "several need PostgreSQL and --shared"
-    with open(os.path.realpath(path) + "-worker" + ending, "ab") as lock:
+    with open(os.path.realpath(path) + "-worker" + ending, "ab",
+              opener=functools.partial(os.open, mode=FILE_MODE)) as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
