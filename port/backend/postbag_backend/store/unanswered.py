@@ -10,7 +10,7 @@ import secrets
 from ..db.database import Database
 from ..protocol import remote
 
-PATIENCE_MS = 60_000
+TIMEOUT_MS = 60_000
 # Without health reports, each resend needs a sign of life. So these sends show
 # that such a gateway is there, although it has no last will.
 LEAST_SENDS = 3
@@ -23,14 +23,14 @@ STEP_PROBES = 200
 
 # These conditions are for a waiting command `c` of the online gateway `g`.
 IS_OVERDUE = f"""c.sends >= {LEAST_SENDS}
-  AND c.first_sent_ms <= {{now}} - {PATIENCE_MS}
+  AND c.first_sent_ms <= {{now}} - {TIMEOUT_MS}
   AND NOT EXISTS (SELECT 1 FROM postbag_return AS r
-    WHERE r.gateway = g.number AND returned_ms > {{now}} - {PATIENCE_MS})"""
+    WHERE r.gateway = g.number AND returned_ms > {{now}} - {TIMEOUT_MS})"""
 NEEDS_PROBE = f"""EXISTS (SELECT 1 FROM postbag_inbox_mark AS m
     WHERE m.gateway = c.gateway AND mark <> '')
   AND NOT EXISTS (SELECT 1 FROM postbag_request AS q
     WHERE q.gateway = c.gateway AND q.reply IS NOT NULL
-    AND q.first_sent_ms >= c.first_sent_ms + {PATIENCE_MS}
+    AND q.first_sent_ms >= c.first_sent_ms + {TIMEOUT_MS}
     AND q.settled_ms < q.first_sent_ms + {PROMPT_MS})"""
 IS_LONG_IGNORED = f"c.sends >= {MOST_SENDS}"
 IS_IGNORED = f"""CASE WHEN {IS_LONG_IGNORED} THEN true
@@ -44,7 +44,7 @@ WHERE state = 'waiting' AND online AND NOT {IS_LONG_IGNORED}
   AND {IS_OVERDUE} AND {NEEDS_PROBE}
   AND NOT EXISTS (SELECT 1 FROM postbag_request AS q
     WHERE q.gateway = c.gateway AND q.name = '{PROBE}'
-    AND (q.state = 'waiting' OR q.settled_ms > {{now}} - {PATIENCE_MS}))
+    AND (q.state = 'waiting' OR q.settled_ms > {{now}} - {TIMEOUT_MS}))
   AND (c.key IS NULL OR EXISTS ({KEYLESS} AND n.name = c.key))
   AND EXISTS ({KEYLESS} AND n.name <> coalesce(c.key, c.name))
 LIMIT {STEP_PROBES}"""
