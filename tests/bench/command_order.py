@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 """Compare the time in which a worker chooses the next commands with that of
 release 0.11.0, for 50,000 invented gateways and for one long queue. Both
-releases use the same database in turns, and roll back. The figures are medians.
+releases use the same database in turns, and roll back. Figures are medians.
 """
 import argparse
 import contextlib
@@ -32,7 +32,8 @@ for _ in sys.stdin:
 """
 INSERT = "INSERT INTO postbag_command(gateway, name) SELECT"
 EACH = f"{INSERT} name, '%s' FROM postbag_gateway"
-LONG = crowd.COUNT.replace("?", "10000") + f"{INSERT} 'gw-100001', %s FROM each"
+LONG = (crowd.COUNT.replace("?", "10000")
+        + f"{INSERT} 'gw-100001', %s FROM each")
 SENT = ("UPDATE postbag_command SET sends = 4, first_sent_ms = {now} - %d,"
         " last_sent_ms = {now}, resend_ms = {now} + 3600000"
         " WHERE state = 'waiting'")

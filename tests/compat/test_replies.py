@@ -28,7 +28,8 @@ class Silence(released.Case):
         for name, ending in (("a", "done {}"), ("b", "fail {} --reject"),
                              ("c", "discard --arrival {} --yes")):
             subprocess.run(
-                [*program, "send", "gw1", name, "-m", "", "--db", self.backend],
+                [*program, "send", "gw1", name, "-m", "",
+                 "--db", self.backend],
                 env={**os.environ, **env}, check=True, capture_output=True)
             (arrival,), = rig.wait_for(lambda: db.rows(
                 "SELECT arrival FROM inbox WHERE state = 'due'"), name)

@@ -402,8 +402,9 @@ class KeptReplies(Case):
             subprocess.run(
                 ["mosquitto_pub", "-V", "5", "-p", str(self.mosquitto.port),
                  "-h", "127.0.0.1", "-q", "1", "-t", "cmd/a", "-m",
-                 "x", *rig.id_option(number), "-D", "publish", "response-topic",
-                 f"res/{number}"], check=True, timeout=rig.WAIT_S)
+                 "x", *rig.id_option(number), "-D", "publish",
+                 "response-topic", f"res/{number}"],
+                check=True, timeout=rig.WAIT_S)
             rig.wait_for(lambda: len(self.db.rows(
                 "SELECT 1 FROM inbox WHERE state = 'done'")) == number, "done")
 
@@ -444,7 +445,8 @@ class LargeReply(Case):
                     ["mosquitto_pub", "-V", "5", "-h", "127.0.0.1", "-q", "1",
                      "-p", str(self.mosquitto.port), "-t", "cmd/a", "-m",
                      "x", *rig.id_option(command), "-D", "publish",
-                     "response-topic", "res/1"], check=True, timeout=rig.WAIT_S)
+                     "response-topic", "res/1"],
+                    check=True, timeout=rig.WAIT_S)
             rig.wait_for(lambda n=repeats + 2: n == len(self.db.rows(
                 "SELECT 1 FROM inbox WHERE state = 'done'")), "done")
             self.db.wait_drained()

@@ -17,8 +17,9 @@ class Sensors(rig.Case):
         self.server = self.subscriber(broker, topic="gw/gw1/data/readings")
         ini = Path(self.folder, "gateway.ini")
         subprocess.run(
-            [rig.COMMAND, "setup", broker.uri("mqtt"), *rig.offline(), "--name",
-             "gw1", "--db", self.db_path, "--config", ini], check=True,
+            [rig.COMMAND, "setup", broker.uri("mqtt"), *rig.offline(),
+             "--name", "gw1", "--db", self.db_path, "--config", ini],
+            check=True,
             capture_output=True, timeout=rig.WAIT_S)
         ini.write_text(ini.read_text().replace(
             "start_jitter_ms = 5s", "start_jitter_ms = 1ms\nrun_dir = none"))

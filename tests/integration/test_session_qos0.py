@@ -45,7 +45,8 @@ class Losses(session_cases.Case):
         self.wait_live("commands_blocked", 0)
         self.assertEqual(
             self.own.rows("SELECT content_type, json_extract(headers, '$.n'),"
-                          " correlation_data FROM inbox"), [("x/y", "v", b"c")])
+                          " correlation_data FROM inbox"),
+            [("x/y", "v", b"c")])
 
     def test_qos0_commands_still_unstored_at_shutdown_are_logged_as_lost(self):
         self.start_locked()

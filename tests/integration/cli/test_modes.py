@@ -34,7 +34,8 @@ class Modes(RelayCase):
                 port, more=f"[postbag]\nsector_padding = {padding}\n"))
             self.assertEqual(result.returncode, OK, result.err)
             self.assertIn("new database", result.err)
-            self.assertEqual(modes(self.db + "*", self.run_dir + "/*"), {0o640})
+            self.assertEqual(modes(self.db + "*", self.run_dir + "/*"),
+                             {0o640})
 
     def test_database_behind_a_symlink_gets_it_too(self):
         self.db = self.path("link.db")

@@ -187,7 +187,8 @@ class File(SetupCase):
                 {"source = /gateways/gw1", "reply_topics = gw/gw1/res/#",
                  "reply_dead = 1"}, set(lines))
             self.assertEqual(lines.count("identity = id"), 1 + is_remote)
-            self.assertEqual("receipt_topics = gw/gw1/#" in lines, has_receipts)
+            self.assertEqual("receipt_topics = gw/gw1/#" in lines,
+                             has_receipts)
             self.assertEqual("keep_s = 7d" in lines, is_remote)
 
     def test_setup_says_whether_receipts_are_on(self):

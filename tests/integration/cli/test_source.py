@@ -13,11 +13,12 @@ class DefaultSource(RelayCase):
         self.mosquitto = self.broker()
         self.port = self.mosquitto.port
         self.seen = []
-        self.reader = mqtt5.Client(self.port, "reader", "t/+", self.seen.append)
+        self.reader = mqtt5.Client(self.port, "reader", "t/+",
+                                   self.seen.append)
         self.addCleanup(self.reader.close)
 
     def sent(self):
-        """Returns the payloads and sources that arrived since the last call."""
+        """Returns the payloads and sources received since the last call."""
         self.reader.barrier()
         pairs = {(m.payload, m.properties["source"]) for m in self.seen}
         self.seen.clear()
@@ -42,14 +43,16 @@ class DefaultSource(RelayCase):
             ini = self.write("long.ini", (
                 f"[postbag]\ndb = {self.db}\nrun_dir = none\n[mqtt]\n"
                 f"uri = {self.mosquitto.uri()}\nclient_id = {'n' * size}\n"))
-            self.assertEqual(self.send("-c", ini), {("y", f"/gateways/{name}")})
+            self.assertEqual(self.send("-c", ini),
+                             {("y", f"/gateways/{name}")})
 
     def test_each_destination_has_the_source_of_its_own_relay(self):
         self.ok("dest", "add", self.db, "other")
         self.put("t/a", "x")
         for name, dest in ("a", "main"), ("b", "other"):
             ini = self.config(self.port, name, f"[postbag]\ndest = {dest}\n")
-            self.assertEqual(self.send("-c", ini), {("x", f"/gateways/{name}")})
+            self.assertEqual(self.send("-c", ini),
+                             {("x", f"/gateways/{name}")})
 
     def test_each_database_of_a_pattern_has_its_own_source(self):
         for name in "a", "b":
@@ -69,7 +72,8 @@ class DefaultSource(RelayCase):
                                       ("3", old, "/gateways/postbag")):
             self.put("t/a", payload)
             wanted.add((payload, source))
-            ini = self.config(self.port, more=f"[postbag]\nkeep_rows = 9\n{line}")
+            ini = self.config(self.port,
+                              more=f"[postbag]\nkeep_rows = 9\n{line}")
             self.assertEqual(self.send("-c", ini), {(payload, source)})
             self.ok("replay", self.db, "--from", "1")
             self.assertEqual(self.send("-c", ini), wanted)

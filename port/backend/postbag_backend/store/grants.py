@@ -13,10 +13,11 @@ from ..db.sqlite import Sqlite
 
 # Whoever uses the tables on the right also needs those of the script, which
 # hold no payloads or settings.
-MODELS = {"behind.sql": ("postbag_worker", "postbag_worker_state"),
-          **dict.fromkeys(("deadlines.sql", "forgotten.sql", "restores.sql",
-                           "returns.sql", "silence.sql", "withdrawals.sql"),
-                          ("postbag_gateway",))}
+MODELS: dict[str, tuple[str, ...]] = {
+    "behind.sql": ("postbag_worker", "postbag_worker_state"),
+    **dict.fromkeys(("deadlines.sql", "forgotten.sql", "restores.sql",
+                     "returns.sql", "silence.sql", "withdrawals.sql"),
+                    ("postbag_gateway",))}
 ROLE = """CASE grantee WHEN 0 THEN 'PUBLIC'
   ELSE quote_ident(pg_get_userbyid(grantee)) END"""
 # Only a worker inserts into a model. `forget` deletes from it, and records
