@@ -11,47 +11,18 @@
  *   functions.  Those functions then allocate from the wrong library's heap.
  */
 #include <dlfcn.h>
-#include <link.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/uio.h>
 
+#include "loaded.h"
 #include "paho_transport.h"
 
-/* These are weak symbols, so that a program links without -ldl even with a glibc
- * older than 2.34. */
-#pragma weak dlopen
+/* It is weak for the same reason as dlopen in loaded.h. */
 #pragma weak dlsym
-
-struct search {
-    uintptr_t address;
-    const char *path;
-};
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static char warning[250];
-
-static int search_object(struct dl_phdr_info *object, size_t size, void *arg)
-{
-    struct search *s = arg;
-    (void)size;
-    for (size_t i = 0; i < object->dlpi_phnum; i++) {
-        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
-        if (segment->p_type == PT_LOAD &&
-            s->address - object->dlpi_addr - segment->p_vaddr <
-                segment->p_memsz)
-            s->path = object->dlpi_name;
-    }
-    return 0;
-}
-
-/* Returns the path of the shared library that contains `address`, or "". */
-static const char *path_of(uintptr_t address)
-{
-    struct search s = {address, ""};
-    (void)dl_iterate_phdr(search_object, &s);
-    return s.path;
-}
 
 static const char *name_of(uintptr_t address)
 {
@@ -142,12 +113,7 @@ writev_function *postbag__paho_find_writev(void)
     return found;
 }
 
-/* Keeps this library loaded after dlclose, by opening it again with RTLD_NODELETE.
- * The linker flag -z nodelete would do the same, but every plugin that links
- * Postbag statically would have to set it. */
 void postbag__paho_stay_loaded(void)
 {
-    const char *path = path_of((uintptr_t)&once);
-    if (path[0] != '\0' && dlopen != NULL)
-        (void)dlopen(path, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+    stay_loaded((uintptr_t)&once);
 }

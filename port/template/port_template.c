@@ -226,6 +226,8 @@ static int storage_check(void *ctx, const char *path)
    guard_check,
    guard_free         Postbag notices lost file locks only once the WAL has been
                       deleted, and only if the port has file_id.
+   claim_locks        A second copy of SQLite in the process can corrupt the
+                      database.
    in_handler         Handlers and their child processes run with signals
                       blocked. */
 static const struct postbag_port template_port = {

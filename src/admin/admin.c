@@ -10,6 +10,7 @@
 #include "base/live_path.h"
 #include "base/mem.h"
 #include "base/side_file.h"
+#include "db/guard.h"
 #include "db/write_turn.h"
 #include "disk/disk.h"
 #include "outbox/dest_store.h"
@@ -54,7 +55,10 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
     }
     if (to->busy_ms == 0)
         to->busy_ms = BUSY_MS;
-    return postbag__mount_check(to->port, to->db_path, why);
+    err = postbag__mount_check(to->port, to->db_path, why);
+    return err == POSTBAG_OK ? postbag__guard_claim(to->port, to->db_path,
+                                   POSTBAG__TRAITS(to), why)
+                             : err;
 }
 
 /* ---- open and close ---- */

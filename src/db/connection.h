@@ -76,8 +76,9 @@ POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 
 /* Wraps the application's connection.  The connection must belong to this SQLite
  * library, and must use UTF-8.  It must use WAL mode, unless the database is in
- * memory. */
-POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
+ * memory.  `port` may be NULL. */
+POSTBAG_CHECK int postbag__db_borrow(
+    struct db *db, struct sqlite3 *handle, const struct postbag_port *port);
 /* Frees what Postbag has attached to the application's connection, and leaves the
  * connection open.  Do not call this function after a fork.
  *

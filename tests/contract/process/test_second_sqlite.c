@@ -1,26 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that the engine reports a second copy of SQLite in its process, and nothing
- * else as one.  The second copy is the system's library, loaded again in a namespace
- * of its own.  The transport and the clock are mocks. */
-#include <dlfcn.h>
+ * else as one.  The port does not claim the locks, so the copy does not respect them.
+ * The transport and the clock are mocks. */
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "command_fixture.h"
+#include "second_copy.h"
 
 #define CASE(name) CASE_OF(begin, end, struct engine_fixture *d, name)
 #define ERROR_TEXT "second copy of SQLite"
 
 enum { MINUTE_MS = 60000 };
 
-static struct {
-    int (*open)(const char *, sqlite3 **);
-    int (*exec)(sqlite3 *, const char *, void *, void *, char **);
-    int (*close)(sqlite3 *);
-    sqlite3 *db;
-} second;
 static char health[2048];
 static int readings, looks;
 
@@ -45,6 +39,7 @@ static int begin(void **state)
     (void)set_up(state);
     struct engine_fixture *d = *state;
 
+    d->port.claim_locks = NULL;
     d->sim.port.guard_new = d->port.guard_new;
     d->sim.port.guard_check = count_looks;
     d->sim.port.guard_free = d->port.guard_free;
@@ -57,34 +52,18 @@ static int begin(void **state)
 
 static int end(void **state)
 {
-    if (second.db != NULL)
-        assert_ok(second.close(second.db));
-    second.db = NULL;
+    second_close();
     return tear_down(state);
-}
-
-static void open_second(const struct engine_fixture *d)
-{
-    static void *library;
-
-    if (library == NULL)
-        library = dlmopen(LM_ID_NEWLM, "libsqlite3.so.0", RTLD_NOW);
-    assert_non_null(library);
-    *(void **)&second.open = dlsym(library, "sqlite3_open");
-    *(void **)&second.exec = dlsym(library, "sqlite3_exec");
-    *(void **)&second.close = dlsym(library, "sqlite3_close");
-    assert_true(second.open != sqlite3_open);
-    assert_ok(second.open(d->t.path, &second.db));
 }
 
 static void run_in_second(const char *sql)
 {
-    assert_ok(second.exec(second.db, sql, NULL, NULL, NULL));
+    assert_ok(second_exec(sql));
 }
 
 static void read_with_second(const struct engine_fixture *d)
 {
-    open_second(d);
+    second_open(d->t.path);
     run_in_second("SELECT * FROM sqlite_schema");
 }
 
@@ -154,7 +133,7 @@ CASE(test_copy_is_reported_at_the_first_boot)
 {
     tempdb_remove(&d->t);
     tempdb_make(&d->t);
-    open_second(d);
+    second_open(d->t.path);
     run_in_second("CREATE TABLE reading(n)");
     open_logged(d);
     run_in_second("SELECT * FROM reading");
@@ -355,10 +334,8 @@ CASE(test_copy_on_another_database_is_harmless)
     char path[200];
 
     open_logged(d);
-    open_second(d);
-    assert_ok(second.close(second.db));
     (void)snprintf(path, sizeof(path), "%s2", d->t.path);
-    assert_ok(second.open(path, &second.db));
+    second_open(path);
     run_in_second("PRAGMA journal_mode = WAL; CREATE TABLE reading(n)");
     assert_quiet(d);
 }

@@ -22,7 +22,7 @@ static int set_up(void **state)
 
     memset(&w, 0, sizeof(w));
     tempdb_make_outbox(&w.t);
-    assert_ok(postbag__db_borrow(&w.db, w.t.app));
+    assert_ok(postbag__db_borrow(&w.db, w.t.app, NULL));
     sql_run(w.t.app,
         "INSERT INTO outbox_dest(name) VALUES ('moon');"
         "INSERT INTO outbox(topic, payload, priority, dest)"

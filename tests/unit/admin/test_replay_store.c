@@ -26,7 +26,7 @@ static int set_up(void **state)
 
     memset(&w, 0, sizeof(w));
     tempdb_make_outbox(&w.t);
-    assert_ok(postbag__db_borrow(&w.db, w.t.app));
+    assert_ok(postbag__db_borrow(&w.db, w.t.app, NULL));
     sql_run(w.t.app,
         "INSERT INTO outbox_dest(name) VALUES ('moon');"
         "INSERT INTO outbox(topic, payload, key, priority, dest, created_ms)"
@@ -273,7 +273,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_string_equal(
         sql_text(b->w.t.app, "SELECT topic, state, replay FROM outbox_held"),
         "t1|dead|1");
-    assert_ok(postbag__db_borrow(&db, b->w.t.app));
+    assert_ok(postbag__db_borrow(&db, b->w.t.app, NULL));
     assert_ok(postbag__verify(&db, &v));
     postbag__db_give_back(&db);
 }
@@ -340,7 +340,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_string_equal(
         sql_text(b->w.t.app, "SELECT lo, hi, n, exact FROM outbox_lost"),
         "1|2|2|0");
-    assert_ok(postbag__db_borrow(&db, b->w.t.app));
+    assert_ok(postbag__db_borrow(&db, b->w.t.app, NULL));
     assert_ok(postbag__verify(&db, &v));
     postbag__db_give_back(&db);
 }

@@ -231,7 +231,7 @@ CASE(test_begin_keeps_the_synchronous_level_of_a_borrowed_connection)
     int64_t level = 0;
 
     sql_run(d->t.app, "PRAGMA synchronous=OFF");
-    assert_ok(postbag__db_borrow(&borrowed, d->t.app));
+    assert_ok(postbag__db_borrow(&borrowed, d->t.app, NULL));
     assert_ok(postbag__begin(&borrowed, DB_FULL));
     assert_ok(postbag__db_pragma(&borrowed, "synchronous", &level));
     assert_int_equal(level, 0);

@@ -33,7 +33,7 @@ CASE(test_borrowing_a_connection_leaves_its_settings_unchanged)
 
     t->app = tempdb_connect(t);
     (void)snprintf(before, sizeof(before), "%s", sql_text(t->app, pragmas));
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     postbag__db_close(&db);
     postbag__db_give_back(&db);
     assert_string_equal(sql_text(t->app, pragmas), before);
@@ -46,7 +46,7 @@ CASE(test_transaction_leaves_pragma_synchronous_of_a_borrowed_connection_alone)
 
     t->app = tempdb_connect(t);
     sql_run(t->app, "PRAGMA synchronous = FULL");
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     assert_ok(postbag__begin(&db, DB_NORMAL));
     postbag__rollback(&db);
     postbag__db_give_back(&db);
@@ -59,7 +59,8 @@ CASE(test_connection_to_a_temporary_database_is_refused)
     struct db db;
 
     assert_int_equal(sqlite3_open("", &temporary), SQLITE_OK);
-    assert_int_equal(postbag__db_borrow(&db, temporary), POSTBAG_ESTORAGE);
+    assert_int_equal(
+        postbag__db_borrow(&db, temporary, NULL), POSTBAG_ESTORAGE);
     assert_has(db.fault.text, "WAL");
     assert_int_equal(sqlite3_close(temporary), SQLITE_OK);
 }
@@ -79,7 +80,7 @@ CASE(test_connection_from_another_copy_of_sqlite_is_refused)
         SQLITE_OK);
     sql_run(t->app, "PRAGMA journal_mode = WAL");
     assert_int_equal(sqlite3_vfs_unregister(&theirs), SQLITE_OK);
-    assert_int_equal(postbag__db_borrow(&db, t->app), POSTBAG_ESQLITE);
+    assert_int_equal(postbag__db_borrow(&db, t->app, NULL), POSTBAG_ESQLITE);
     assert_has(db.fault.text, "another copy");
     assert_int_equal(sqlite3_close(t->app), SQLITE_OK);
     t->app = NULL;

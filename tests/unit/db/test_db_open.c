@@ -269,7 +269,7 @@ CASE(test_borrowed_connection_must_use_wal_mode_and_utf8)
         tempdb_make(&other);
         assert_int_equal(sqlite3_open(other.path, &other.app), SQLITE_OK);
         sql_run(other.app, "%s", all[i].sql);
-        assert_int_equal(postbag__db_borrow(&db, other.app), all[i].err);
+        assert_int_equal(postbag__db_borrow(&db, other.app, NULL), all[i].err);
         assert_has(db.fault.text, all[i].part);
         postbag__db_close(&db); /* a borrowed connection stays open */
         sql_run(other.app, "SELECT 1");

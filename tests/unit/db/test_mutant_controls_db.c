@@ -42,9 +42,9 @@ CASE(test_connection_opened_by_another_copy_of_the_sqlite_library_is_refused)
     assert_int_equal(
         sqlite3_open_v2(b->w.t.path, &app, SQLITE_OPEN_READWRITE, "theirs"),
         SQLITE_OK);
-    assert_ok(postbag__db_borrow(&db, app));
+    assert_ok(postbag__db_borrow(&db, app, NULL));
     assert_int_equal(sqlite3_vfs_unregister(&theirs), SQLITE_OK);
-    assert_int_equal(postbag__db_borrow(&db, app), POSTBAG_ESQLITE);
+    assert_int_equal(postbag__db_borrow(&db, app, NULL), POSTBAG_ESQLITE);
     assert_has(db.fault.text, "another copy");
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }

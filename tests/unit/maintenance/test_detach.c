@@ -34,7 +34,7 @@ static int set_up(void **state)
 
     assert_non_null(p);
     world_make(&p->w);
-    assert_ok(postbag__db_borrow(&db, p->w.t.app));
+    assert_ok(postbag__db_borrow(&db, p->w.t.app, NULL));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     postbag__db_give_back(&db);
     relay_init(&p->a, &p->w);
@@ -103,7 +103,7 @@ static struct postbag_status status(struct pair *p, const char *dest)
     struct postbag_status s = {0};
     struct db db;
 
-    assert_ok(postbag__db_borrow(&db, p->w.t.app));
+    assert_ok(postbag__db_borrow(&db, p->w.t.app, NULL));
     assert_ok(postbag__status_read(&db, dest, &now, &s));
     postbag__db_give_back(&db);
     assert_int_equal(s.ledger_gap, 0);
@@ -402,7 +402,7 @@ CASE(test_running_detach_stops_without_error_if_its_destination_is_removed)
         sim_pass_ms(&p->w.sim, 100);
         relay_step(&p->a);
     }
-    assert_ok(postbag__db_borrow(&db, p->w.t.app));
+    assert_ok(postbag__db_borrow(&db, p->w.t.app, NULL));
     assert_ok(postbag__dest_remove(&db, "cloud"));
     postbag__db_give_back(&db);
     run_lag_check(p);

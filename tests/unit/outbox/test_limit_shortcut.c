@@ -39,7 +39,7 @@ static void open_outbox(
     struct outbox *o, const struct limits *l, limit_trigger_fn *released)
 {
     assert_int_equal(sqlite3_open(":memory:", &o->app), SQLITE_OK);
-    assert_ok(postbag__db_borrow(&o->db, o->app));
+    assert_ok(postbag__db_borrow(&o->db, o->app, NULL));
     assert_ok(postbag__schema_ensure(&o->db, sizeof(with_nul)));
     assert_ok(postbag__schema_add_dest(&o->db, "cloud"));
     assert_ok(released != NULL ? postbag__limits_write(&o->db, l, released)

@@ -169,7 +169,7 @@ CASE(test_limits_apply_to_the_backlog_of_the_slowest_destination)
 {
     struct db db;
 
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     postbag__db_give_back(&db);
     put(t, 4);
@@ -193,7 +193,7 @@ CASE(test_deleted_rows_do_not_count_as_pending_for_a_new_destination)
     /* This leaves gaps in the seqs, as when urgent rows are purged before older
      * bulk rows. */
     sql_run(t->app, "DELETE FROM outbox WHERE seq < 500 OR seq IN (505, 550)");
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     postbag__db_give_back(&db);
     settle(t, "main", 0, 600);

@@ -146,7 +146,7 @@ CASE(test_purge_keeps_unsettled_rows_under_random_traffic)
     struct relay other;
     struct db db;
 
-    assert_ok(postbag__db_borrow(&db, b->w.t.app));
+    assert_ok(postbag__db_borrow(&db, b->w.t.app, NULL));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     postbag__db_give_back(&db);
     relay_init(&other, &b->w);

@@ -14,7 +14,7 @@ CASE_OF(set_up, tear_down, struct world *w, test_verify_accepts_a_new_database)
 
     tempdb_make_outbox(&empty);
     postbag__db_close(&w->db);
-    assert_ok(postbag__db_borrow(&w->db, empty.app));
+    assert_ok(postbag__db_borrow(&w->db, empty.app, NULL));
     assert_no_findings(w);
     postbag__db_give_back(&w->db);
     tempdb_remove(&empty);

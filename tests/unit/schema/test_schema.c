@@ -99,7 +99,7 @@ CASE(test_schema_of_a_newer_version_is_refused)
     assert_int_equal(ensure(t, 0, text), POSTBAG_ESCHEMA);
     assert_has(text, "99");
     assert_int_equal(ensure(t, 100, NULL), POSTBAG_ESCHEMA);
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     assert_int_equal(postbag__schema_check(&db), POSTBAG_ESCHEMA);
     postbag__db_give_back(&db);
     assert_int_equal(
@@ -119,7 +119,7 @@ CASE(test_schema_without_a_version_is_reported_as_corrupt)
     };
     struct db db;
 
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     for (size_t i = 0; i < COUNT(damages); i++) {
         sql_run(t->app, "BEGIN; %s", damages[i]);
         assert_int_equal(postbag__schema_check(&db), POSTBAG_ECORRUPT);
@@ -187,7 +187,7 @@ CASE_OF(set_up_empty, tear_down, struct tempdb *t,
 
     tempdb_make_outbox(&other);
     sql_run(t->app, "ATTACH '%s' AS far", other.path);
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     assert_int_equal(postbag__schema_check(&db), POSTBAG_ESCHEMA);
     postbag__db_give_back(&db);
     assert_has(db.fault.text, "main");
@@ -385,7 +385,7 @@ static void add_dest(struct tempdb *t, const char *name)
 {
     struct db db;
 
-    assert_ok(postbag__db_borrow(&db, t->app));
+    assert_ok(postbag__db_borrow(&db, t->app, NULL));
     assert_ok(postbag__schema_add_dest(&db, name));
     postbag__db_give_back(&db);
 }

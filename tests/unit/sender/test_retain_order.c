@@ -98,7 +98,7 @@ CASE(test_newer_value_for_another_destination_does_not_clear_the_retain_flag)
 {
     struct db db;
 
-    assert_ok(postbag__db_borrow(&db, b->w.t.app));
+    assert_ok(postbag__db_borrow(&db, b->w.t.app, NULL));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     postbag__db_give_back(&db);
     put(b, "valve", "old", 0);

@@ -198,8 +198,8 @@ PROBLEMS = {
     "second_sqlite": (
         "Its firmware has a second copy of SQLite, which can corrupt its"
         " database.",
-        "Fix the firmware: link only one SQLite, or run `postbag relay` and"
-        " open nothing of Postbag in the firmware."),
+        "Fix the firmware: build it with today's Postbag, or link only one"
+        " SQLite."),
     "sessions_lost": (
         "The broker has lost its session.",
         "Nothing is needed, because the back end sends its unanswered"

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Keeps track of SQLite's descriptors for the databases that Postbag has claimed.
+ *
+ * A claimed database and its -shm file each get one more descriptor, the *twin*,
+ * which holds SQLite's locks (lock_hook.c).  SQLite's own descriptors cannot hold
+ * them.  It has several for one database, and a forked child would keep the locks
+ * of a parent that was killed.  A child closes its twins at once.
+ *
+ * Closing any descriptor of a file drops the POSIX locks of a second copy of SQLite.
+ * So once such a copy is known, SQLite's descriptors and the twins stay open, without
+ * locks, until their file is deleted.  SQLite gets them back when it opens the file.
+ */
+#ifndef POSTBAG_LINUX_TWINS_H
+#define POSTBAG_LINUX_TWINS_H
+
+#include <stdatomic.h>
+
+#include "open_files.h"
+
+/* A claim lasts until the process ends. */
+struct claim {
+    struct claim *next;
+    /* Set while SQLite's locks go to the twins.  Until then, it may have POSIX locks
+     * from before the claim, with which a twin's locks would conflict. */
+    atomic_int uses_twins;
+    atomic_int is_single; /* it was claimed for the VFS unix-excl */
+    int has_second_copy;
+    char path[]; /* the real path */
+};
+
+struct twin {
+    struct twin *_Atomic next;
+    struct claim *claim;
+    struct descriptor file;
+    int is_shm;
+    atomic_uint held; /* a bit for each of SQLite's locks that the twin has */
+};
+
+typedef int open_call(const char *path, int flags, int mode);
+typedef int close_call(int fd);
+
+/* Call this once, before all else, with the functions that SQLite has used so far.
+ * Returns 0 if memory has run out. */
+int postbag__twins_start(open_call *open_fd, close_call *close_fd);
+/* These replace the two functions inside SQLite. */
+int postbag__twins_open(const char *path, int flags, int mode);
+int postbag__twins_close(int fd);
+
+/* Returns the claim on the database at the real path, or NULL without memory. */
+struct claim *postbag__twins_claim(const char *real);
+
+/* Returns the twin for a descriptor of SQLite, valid until SQLite closes that.
+ * Returns NULL if the file is not claimed, or if no twin can be opened. */
+struct twin *postbag__twins_find(int fd);
+
+/* If the database at `real` is claimed and does not use its twins yet, calls `move`
+ * and returns its result.  Otherwise returns 0.  The caller must have a connection
+ * that has read the database.  `shm` is NULL if SQLite has shown no -shm file. */
+int postbag__twins_hand_over(
+    const char *real, int (*move)(struct twin *db, struct twin *shm));
+
+#endif
