@@ -23,7 +23,8 @@ class SharedBuild(unittest.TestCase):
 
     @unittest.skipUnless(WITH_ZLIB == "ON", "this build has no zlib")
     def test_command_can_compress(self):
-        self.assertRegex(output(READELF, "--dyn-syms", COMMAND), " deflate")
+        symbols = output(READELF, "--dyn-syms", COMMAND).split()
+        self.assertIn("compress", symbols)
 
     def test_command_queues_lines(self):
         with tempfile.TemporaryDirectory() as folder:
