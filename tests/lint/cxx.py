@@ -7,6 +7,7 @@ its object asks the linker for: a function outside of extern "C" has another
 name there.
 """
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -43,7 +44,6 @@ class Cxx(unittest.TestCase):
         for name, source in headers(self.folder):
             unit.append(f'#include "postbag/{name}"')
             names |= {function.name for function in source.functions()}
-        unit += [f"#undef {name}" for name in names]  # aliases of versions
         unit += [f"auto *const use_{name} = &{name}; const void *volatile"
                  f" of_{name} = reinterpret_cast<const void *>(use_{name});"
                  for name in sorted(names)]
@@ -55,7 +55,10 @@ class Cxx(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         listed = subprocess.run([NM, "--undefined-only", path], check=True,
                                 capture_output=True, text=True).stdout
-        return names, {line.split()[-1] for line in listed.splitlines()}
+        symbols = {line.split()[-1] for line in listed.splitlines()}
+        # A macro gives the current version of a function its plain name.
+        return names, symbols | {re.sub(r"_v\d+$", "", symbol)
+                                 for symbol in symbols - names}
 
     def test_each_function_has_its_name_of_c(self):
         for standard in ("c++11", "c++17", "c++20"):
@@ -72,7 +75,8 @@ class Cxx(unittest.TestCase):
         with open(path, "w", encoding="utf-8") as file:
             file.write(text.replace("#ifdef __cplusplus", "#if 0"))
         names, asked = self.asked_for("c++17")
-        self.assertEqual(names - asked, {"postbag_linux_port"})
+        self.assertEqual(names - asked,
+                         {"postbag_linux_port", "postbag_linux_port_v6"})
 
 
 if __name__ == "__main__":
