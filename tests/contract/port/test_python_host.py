@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[3] / "port/python"))
-import postbag
+import postbag  # noqa: E402
 
 PLUGIN, COMMAND = sys.argv[1:]
 
