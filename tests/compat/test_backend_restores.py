@@ -226,8 +226,10 @@ class WithoutSealOnPostgresql(WithoutSeal):
     def test_dump_that_is_loaded_beside_the_seal_is_noticed(self):
         self.back_up()
         self.lose_after_an_upgrade()
-        self.call("-d", self.url, "--clean", "-npublic", "dump",
-                  program=[services.find("pg_restore")])
+        # Today's view reads tables that the old dump drops before it.
+        self.sql("DROP VIEW postbag_fleet")
+        self.call("-d", self.url, "--clean", "--if-exists", "-npublic",
+                  "dump", program=[services.find("pg_restore")])
         self.assert_loss_is_noticed_and_recovered()
 
 

@@ -84,9 +84,9 @@ class Case(test_receipts.Case, test_cli.Case):
         self.assertIn(f"{device} 1 gw/{device}/cmd/#\n", log)
         return relay, json.loads(rig.wait_for(health.payloads, "a report")[0])
 
-    def end(self, relay, *warnings):
+    def end(self, relay):
         self.assertEqual(relay.end(), 0, relay.err())
-        self.assertEqual(NEW_WARNING.findall(relay.err()), list(warnings))
+        self.assertEqual(NEW_WARNING.findall(relay.err()), [])
 
 
 class Device(Case):
@@ -120,9 +120,7 @@ class Device(Case):
         rig.wait_for(lambda: ("new", "due") in db.rows(inbox), "a command")
         self.assertEqual(db.rows(inbox), [("done", "done"), ("due", "due"),
                                           ("dead", "dead"), ("new", "due")])
-        # That release stored no reply for a dead command.
-        self.end(relay, "<4>a command on gw/gw1/cmd/dead has ended without a"
-                 " reply, but its sender waits")
+        self.end(relay)
 
         self.ok("inbox done", "2", "-m", "answer", "--reply-topics", "gw/#")
         done = self.postbag("relay", "--once", "--config", "gw.ini")

@@ -34,7 +34,7 @@ full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0
-    python3-django python3-alembic prometheus)
+    python3-django python3-alembic prometheus pgbouncer)
 fleet=(postgresql python3-psycopg python3-paho-mqtt)
 full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
@@ -45,7 +45,7 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
     golang-go golang-github-mattn-go-sqlite3-dev
     cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check
     prometheus-node-exporter lintian debootstrap systemd-container
-    nats-server nginx haproxy pgbouncer qemu-system-x86 f2fs-tools libinih-dev
+    nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev
     btrfs-progs chromium chromium-driver python3-selenium qemu-system-mips
     podman runc iptables python3-coverage)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)

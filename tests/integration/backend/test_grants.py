@@ -104,11 +104,13 @@ class Grants(workers.Case):
         self.server.sql("GRANT INSERT ON postbag_command TO PUBLIC")
         self.init("0.11.0")
         self.server.sql("COMMENT ON TABLE postbag_deadline IS 'It''s ours.'")
-        before = {each: self.rights(each) for each in (shop, worker, member)}
+        self.grant(worker, "CREATE ON SCHEMA public")
+        of_shop = self.rights(shop)
         self.assertLess(set(WIDENED), self.written(shop))
 
         self.assertIn("owner runs `init`", self.init(url=self.url_of(worker)))
-        self.assertEqual(self.rights(shop), before[shop])
+        self.assertEqual(self.rights(shop), of_shop)
+        before = {each: self.rights(each) for each in (shop, worker, member)}
         self.assertIn("taking back", self.init())
         before[shop] -= {(table, kind) for table in WIDENED for kind in WRITES}
         self.assertEqual({each: self.rights(each) for each in before}, before)

@@ -65,8 +65,8 @@ class Short(workers.Case):
         self.worker("--alone", uri=mock.uri())
         mock.tell("publish gw/a/data x")
         self.server.sql(
-            "INSERT INTO postbag_command(gateway, name, expires_ms) SELECT"
-            " 'a', n, date_part('epoch', now()) * 1000 + 99000"
+            "INSERT INTO postbag_command(gateway, name, key, expires_ms)"
+            " SELECT 'a', n, n, date_part('epoch', now()) * 1000 + 99000"
             " FROM generate_series(1, 16) AS n")
         mock.wait_log("< PUBLISH", 10)
         mock.tell("set hold=")
