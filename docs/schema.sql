@@ -585,6 +585,13 @@ CREATE TABLE inbox_dead_reply(arrival INTEGER PRIMARY KEY,
    status TEXT NOT NULL,
    reason TEXT) STRICT;
 
+-- Only after init, or with pulling, requests or several destinations
+
+CREATE TABLE inbox_origin(arrival INTEGER,
+   id BLOB,
+   dest TEXT,
+   PRIMARY KEY(arrival, id, dest)) STRICT, WITHOUT ROWID;
+
 -- Only once a relay answers the requests of a server
 
 CREATE TABLE inbox_run(dest TEXT NOT NULL,

@@ -112,6 +112,7 @@ static int prepare(struct inbound *in, uint32_t max_payload)
         .log = *in->ctx->log,
         .consumers = in->consumers,
         .shared = in->ctx->shared,
+        .dest = config->dest,
         .accept_ms = config->inbox_accept_ms,
         .max_payload = max_payload,
         .reply_topics = config->reply_topics,

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/db.h"
+#include "schema/on_demand_sql.h"
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
@@ -41,6 +42,23 @@ static const char *kind_of(const struct consumer *who)
     return who->has_outside_effect ? "exec" : "handler";
 }
 
+/* A program that pulls commands by plain SQL reads the table of origins, also while
+ * the database has only one destination. */
+static int prepare_pulling(struct lease *lease, const struct consumers *c)
+{
+    int pulls = 0;
+
+    for (size_t i = 0; i < c->count; i++)
+        pulls |= c->list[i].handler == NULL;
+    if (!pulls || postbag__has_column(lease->db, "inbox_origin", "dest"))
+        return POSTBAG_OK;
+    int err = postbag__lease_begin(lease, DB_NORMAL);
+    return err == POSTBAG_OK
+               ? postbag__lease_end(
+                     lease, postbag__exec(lease->db, CREATE_INBOX_ORIGIN))
+               : err;
+}
+
 int postbag__consumers_save(struct lease *lease, const struct consumers *c)
 {
     struct jsonobject kinds = {0};
@@ -58,7 +76,8 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
         return err;
     for (size_t i = 0; i < c->count; i++)
         postbag__jsonobject_add(&kinds, c->list[i].name, kind_of(&c->list[i]));
-    return save_if_changed(lease, META_CONSUMERS, &kinds);
+    err = save_if_changed(lease, META_CONSUMERS, &kinds);
+    return err == POSTBAG_OK ? prepare_pulling(lease, c) : err;
 }
 
 /* Fails with ENOTFOUND if `name` is not a known consumer.  A name is known if

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "inbox/origin_store.h"
 #include "inbox/rpc.h"
 
 int postbag__inbox_accept(
@@ -35,7 +36,9 @@ int postbag__inbox_accept(
         SQL_INT_IF(a->expires_ms > 0, a->expires_ms), SQL_TO(&seen));
 
     *out = seen == 0 ? INBOX_CONFLICT : seen == 1 ? INBOX_NEW : INBOX_DUPLICATE;
-    return err;
+    return err != POSTBAG_OK || seen == 0
+               ? err
+               : postbag__origin_add(db, a, seen > 1);
 }
 
 /* Compares a command with the stored command that has the same id but another
@@ -130,5 +133,6 @@ int postbag__store_unless_duplicate(struct db *db,
     if (!is_same)
         return store_conflict(db, *a, identity, out);
     *out = INBOX_DUPLICATE;
-    return count_duplicate(db, a);
+    err = count_duplicate(db, a);
+    return err == POSTBAG_OK ? postbag__origin_add(db, a, 1) : err;
 }

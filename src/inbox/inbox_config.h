@@ -21,6 +21,7 @@ struct inbox_config {
     const char *reply_topics; /* NULL or "": no replies */
 
     /* For the receiver. */
+    const char *dest; /* the origin of its commands; NULL if unknown */
     uint32_t accept_ms;
     uint32_t max_payload; /* larger commands are stored as dead; 0: no limit */
     /* The option inbox_loop_limit, which ends feedback loops in which a handler's

@@ -10,6 +10,7 @@
 
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
+#include "inbox/origin_store.h"
 #include "inbox/retained.h"
 
 enum {
@@ -122,6 +123,8 @@ static int purge_range(struct db *db, const struct range *r,
     sweep->excess -= deleted;
     if (err == POSTBAG_OK && sweep->excess > 0)
         err = delete_excess(db, r, p, sweep);
+    if (err == POSTBAG_OK)
+        err = postbag__origins_purge(db, r->from, r->to);
     err = postbag__db_end(db, err);
     if (err == POSTBAG_OK)
         *deleted_out = deleted + sweep->forgotten;

@@ -141,6 +141,7 @@ struct inbox_arrival {
     /* Set if the broker sent this as a retained message, in response to our
      * SUBSCRIBE. */
     int is_retained;
+    const char *origin; /* the receiving relay's destination, or NULL */
     struct inbox_now now;
 };
 

@@ -64,6 +64,12 @@
     " dead_ms INTEGER NOT NULL, reply_id BLOB NOT NULL," \
     " status TEXT NOT NULL, reason TEXT) STRICT"
 
+/* The statement `reply` in boards/host/examples/commands.sql reads this table. */
+#define CREATE_INBOX_ORIGIN \
+    "CREATE TABLE IF NOT EXISTS main.inbox_origin(arrival INTEGER," \
+    " id BLOB, dest TEXT, PRIMARY KEY(arrival, id, dest))" \
+    " STRICT, WITHOUT ROWID"
+
 #define CREATE_INBOX_RUN \
     "CREATE TABLE IF NOT EXISTS main.inbox_run(dest TEXT NOT NULL," \
     " epoch INTEGER NOT NULL, schema_version INTEGER NOT NULL," \

@@ -7,6 +7,7 @@ import release
 import released
 import rig
 import test_receipts
+import two_brokers
 
 
 class Silence(released.Case):
@@ -44,6 +45,44 @@ class Silence(released.Case):
         self.assertEqual(outcomes(), [
             ("answered", "the gateway reports: done"),
             *2 * [("rejected", "the gateway reports: failed")]])
+
+
+class Origins(two_brokers.Case):
+    def test_old_python_client_replies_where_the_command_came_from(self):
+        self.start()
+        self.send("main", "m")
+        self.send("customer", "c", "cmd/bad")
+        self.run_python_client(released.source())
+        self.assert_answered(main=["m"], customer=["c"])
+
+    def test_fallback_and_second_upgrade_answer_every_command(self):
+        old = released.command()
+        self.start()
+        for id_ in ("queued", "by-old", "later"):
+            self.send("main", id_)
+        self.stop()
+        self.done("queued")
+        self.start(build=old)
+        self.done("by-old", old)
+        self.send("customer", "unknown")
+        self.assert_answered(main=["by-old", "queued"], customer=["by-old"])
+        self.ok("verify", build=old)
+        self.start()
+        self.done("later")
+        self.done("unknown")
+        self.assert_answered(main=["by-old", "later", "queued", "unknown"],
+                             customer=["by-old", "unknown"])
+
+    def test_origin_of_a_deleted_command_does_not_misdirect_a_reply(self):
+        self.start()
+        self.send("customer", "gone")
+        self.db.run("DELETE FROM inbox")
+        self.start(build=released.command())
+        self.send("main", "m")
+        self.assertEqual(self.arrival("m"), "1")
+        self.start()
+        self.done("m")
+        self.assert_answered(main=["m"], customer=["m"])
 
 
 if __name__ == "__main__":

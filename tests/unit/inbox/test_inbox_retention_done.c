@@ -3,6 +3,7 @@
 #include "temp_db.h"
 
 #include "inbox/inbox_retention.h"
+#include "schema/on_demand_sql.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
@@ -337,6 +338,26 @@ CASE(test_purge_keeps_the_newest_1000_rows_even_if_done_max_rows_is_lower)
     put(w, INBOX_KEEP_NEWEST + 3, "done", NOW);
     w->done_max_rows = 1;
     assert_int_equal(purge(w, NOW, 100), 3);
+}
+
+/* Command 3 has a kept reply, and the last release has deleted command 7. */
+CASE(test_origins_leave_with_their_commands_unless_a_reply_waits)
+{
+    put(w, 1, "dead", NOW - 2 * HOUR);
+    put(w, 9, "done", NOW - 2 * HOUR);
+    put(w, INBOX_KEEP_NEWEST, "done", NOW);
+    temp_db_run(&w->t, CREATE_INBOX_ORIGIN ";" CREATE_INBOX_REPLY);
+    temp_db_run(&w->t,
+        "INSERT INTO inbox_origin SELECT arrival, id, 'main' FROM inbox;"
+        "INSERT INTO inbox_reply(total, arrival, consumer, id, response_topic,"
+        " kept_ms, reply, payload) VALUES (0, 3, 'c', '', 't', 0, '{}', '');"
+        "DELETE FROM inbox WHERE arrival = 7");
+    assert_int_equal(purge(w, NOW, 4), 8);
+    assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_origin"),
+        INBOX_KEEP_NEWEST + 2);
+    assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_origin"
+                                        " WHERE arrival IN (1, 3)"),
+        2);
 }
 
 int main(void)

@@ -48,6 +48,8 @@ static const struct {
         "after a reply had to wait for a relay or for room"},
     {"inbox_dead_reply", CREATE_INBOX_DEAD_REPLY,
         "after a reply to a dead command"},
+    {"inbox_origin", CREATE_INBOX_ORIGIN,
+        "after init, or with pulling, requests or several destinations"},
     {"inbox_run", CREATE_INBOX_RUN,
         "once a relay answers the requests of a server"},
     {"inbox_run_step", "CREATE INDEX inbox_run_step ON inbox_run(dest)",

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+/* See origin_store.h. */
+#include "inbox/origin_store.h"
+
+#include "schema/on_demand_sql.h"
+
+#define HAS_SEVERAL "(SELECT count(*) FROM main.outbox_dest) > 1"
+
+/* This bounds a transaction that meets the rows which 0.11.0 has left behind. */
+enum { PURGE_ROWS = 1024 };
+
+static int has_table(struct db *db)
+{
+    return postbag__has_column(db, "inbox_origin", "dest");
+}
+
+int postbag__origin_matters(struct db *db, const char *dest)
+{
+    return SQL_FIND(db,
+        "SELECT 1 FROM main.outbox_dest WHERE name = ?1 AND " HAS_SEVERAL,
+        SQL_TEXT(dest));
+}
+
+int postbag__origin_add(
+    struct db *db, const struct inbox_arrival *a, int is_repeat)
+{
+    if (a->origin == NULL || a->response_topic == NULL)
+        return POSTBAG_OK;
+    int found = postbag__origin_matters(db, a->origin);
+    if (found != 1)
+        return found;
+    /* The purge reads both tables. */
+    int err = postbag__exec(db, CREATE_INBOX_ORIGIN ";" CREATE_INBOX_REPLY);
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(db,
+        "INSERT OR IGNORE INTO main.inbox_origin(arrival, id, dest)"
+        " SELECT arrival, CAST(id AS BLOB), ?4 FROM main.inbox i"
+        " WHERE consumer = ?1 AND source = ?2 AND id = ?3"
+        " AND (NOT ?5 OR state <> 'done' AND EXISTS (SELECT 1"
+        "  FROM main.inbox_origin o"
+        "  WHERE o.arrival = i.arrival AND o.id = CAST(i.id AS BLOB)))",
+        POSTBAG__INBOX_NAME(a), SQL_TEXT(a->origin), SQL_INT(is_repeat));
+}
+
+int postbag__origins_select(
+    struct db *db, const struct postbag_command *cmd, struct stmt *s)
+{
+    /* This query also makes SQLite notice a table that the relay has just created. */
+    int found = SQL_FIND(db, "SELECT 1 WHERE " HAS_SEVERAL);
+
+    *s = (struct stmt){0};
+    if (found != 1 || !has_table(db))
+        return found < 0 ? found : 0;
+    return SQL_SELECT(db, s,
+        "SELECT dest FROM main.inbox_origin WHERE arrival = ?1 AND id = ?2"
+        " AND EXISTS (SELECT 1 FROM main.outbox_dest WHERE name = dest)",
+        SQL_INT(cmd->arrival), SQL_BLOB(cmd->id, cmd->id_len));
+}
+
+int postbag__origins_purge(struct db *db, int64_t from, int64_t to)
+{
+    if (!has_table(db) || !postbag__has_column(db, "inbox_reply", "arrival"))
+        return POSTBAG_OK;
+    return SQL_RUN(db,
+        "DELETE FROM main.inbox_origin WHERE arrival IN (SELECT arrival"
+        " FROM main.inbox_origin o WHERE arrival > ?1 AND arrival <= ?2"
+        " AND NOT EXISTS (SELECT 1 FROM main.inbox WHERE arrival = o.arrival)"
+        " AND arrival NOT IN (SELECT arrival FROM main.inbox_reply) LIMIT ?3)",
+        SQL_INT(from), SQL_INT(to), SQL_INT(PURGE_ROWS));
+}
