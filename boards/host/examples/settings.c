@@ -39,6 +39,8 @@
     "SELECT json_object(" HELD ", 'refused', json_group_object(name, reason))" \
     " FROM (SELECT name, " REFUSAL " AS reason FROM given" \
     " WHERE value IS NOT NULL) WHERE reason IS NOT NULL"
+/* A second broker does not get the report, unless it has replaced `main`. */
+#define OWN_BROKER "SELECT name FROM outbox_dest WHERE name = 'main'"
 
 /* Runs a statement, with any `arguments` as ?1.  Copies the statement's
  * result, if any, to *text; free it with sqlite3_free().  Returns 0 on success. */
@@ -89,12 +91,15 @@ static int report(struct postbag_app *app)
 {
     char topic[300];
     char *text = NULL;
+    char *dest = NULL;
     int failed = postbag_begin(app->writer) ||
-                 run(app->db, "SELECT json_object(" HELD ")", NULL, &text);
+                 run(app->db, "SELECT json_object(" HELD ")", NULL, &text) ||
+                 run(app->db, OWN_BROKER, NULL, &dest);
     struct postbag_message m = {.struct_size = sizeof(m),
         .topic = topic,
         .payload = text,
         .payload_len = text ? strlen(text) : 0,
+        .dest = dest,
         .coalesce = "settings",
         .priority = 1};
 
@@ -104,6 +109,7 @@ static int report(struct postbag_app *app)
     if (failed)
         (void)fprintf(stderr, "%s\n", postbag_writer_fault(app->writer)->text);
     sqlite3_free(text);
+    sqlite3_free(dest);
     return failed;
 }
 

@@ -48,11 +48,16 @@ function handle(command) { // the values and the reply commit together
   return { values: held(), refused };
 }
 
+// A second broker does not get the report, unless it has replaced `main`.
+const ownBroker = () =>
+  db.prepare("SELECT 1 FROM outbox_dest WHERE name = 'main'").get()
+    ? "main" : undefined;
+
 function report() { // at the start, and then once a day
   try {
     postbag.transaction(db, () => postbag.put(db,
       `gw/${device}/postbag/settings`, { values: held() },
-      { coalesce: "settings", priority: 1 }));
+      { dest: ownBroker(), coalesce: "settings", priority: 1 }));
     setTimeout(report, 86400 * 1000);
   } catch (error) {
     console.error(`cannot report the settings yet: ${error}`);

@@ -66,8 +66,12 @@ while True:  # report at the start, and then once a day
     pause_s = 86400
     try:
         with postbag.transaction(db):
+            # A second broker gets no report, unless it has replaced `main`.
+            dest, = db.execute("SELECT max(name) FROM outbox_dest"
+                               " WHERE name = 'main'").fetchone()
             postbag.put(db, f"gw/{device}/postbag/settings",
-                        {"values": held()}, coalesce="settings", priority=1)
+                        {"values": held()}, dest=dest, coalesce="settings",
+                        priority=1)
     except (postbag.OutboxFull, sqlite3.OperationalError) as error:
         logging.warning("cannot report the settings yet: %s", error)
         pause_s = 60

@@ -80,13 +80,18 @@ enum postbag_outcome settings_handle(struct postbag_writer *w,
 
 int settings_report(struct postbag_writer *w, const char *device)
 {
+    /* A second broker does not get the report, unless it has replaced `main`. */
+    const char *dest_sql = "SELECT name FROM outbox_dest WHERE name = 'main'";
+    char *json = NULL;
+    char *dest = NULL;
+    int failed = postbag_begin(w) || db_run(w, report_sql, NULL, &json) ||
+                 db_run(w, dest_sql, NULL, &dest);
     /* A newer report replaces one that is still unsent. */
     const struct postbag_message newest = {
-        .coalesce = "settings", .priority = 1};
-    char *json = NULL;
-    int failed = postbag_begin(w) || db_run(w, report_sql, NULL, &json) ||
-                 db_put(w, device, "postbag/settings", json, newest);
+        .dest = dest, .coalesce = "settings", .priority = 1};
 
+    failed = failed || db_put(w, device, "postbag/settings", json, newest);
     sqlite3_free(json);
+    sqlite3_free(dest);
     return db_end(w, failed);
 }

@@ -54,10 +54,19 @@ static void invalid_stored_value_is_not_used_or_reported(void **state)
         "gw/gw1/postbag/settings {\"values\":{\"level_max\":70}}");
 }
 
+static void report_goes_only_to_the_first_broker(void **state)
+{
+    struct postbag_writer *w = *state;
+
+    assert_int_equal(settings_report(w, "gw1"), 0);
+    assert_string_equal(query(w, "SELECT dest FROM outbox"), "main");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(null_restores_the_default),
+        TEST(report_goes_only_to_the_first_broker),
         TEST(only_bad_values_are_refused),
         TEST(other_documents_are_rejected),
         TEST(invalid_stored_value_is_not_used_or_reported),
