@@ -21,6 +21,15 @@ static inline int rejection_is_failure(const char *reason)
     return len < POSTBAG_REASON_MAX && reason[len + 1] != 0;
 }
 
+/* The value of that byte if a slow part has failed before it could do anything. */
+enum { REJECTION_UNSTARTED = 2 };
+
+static inline int rejection_is_unstarted(const char *reason)
+{
+    return rejection_is_failure(reason) &&
+           reason[strlen(reason) + 1] == REJECTION_UNSTARTED;
+}
+
 static inline enum postbag_outcome rejection_set(
     const struct postbag_command *cmd, const char *reason, int is_failure)
 {

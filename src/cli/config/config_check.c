@@ -2,46 +2,31 @@
 /* See config_check.h. */
 #include "config/config_check.h"
 
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/error.h"
+#include "common/flaw.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/no_proxy.h"
 #include "ini/check.h"
 #include "ini/command_line.h"
 
-static int is_executable(const char *path)
+static void warn_of_program(const char *path, int line, char *const *words)
 {
-    struct stat info;
+    struct flaw f;
 
-    return stat(path, &info) == 0 && S_ISREG(info.st_mode) &&
-           access(path, X_OK) == 0;
-}
-
-static int program_exists(const char *name)
-{
-    const char *at = getenv("PATH"); /* NOLINT(concurrency-mt-unsafe) */
-    char path[PATH_MAX];
-
-    if (strchr(name, '/') != NULL)
-        return is_executable(name);
-    for (at = at != NULL ? at : "/bin:/usr/bin";; at++) {
-        int len = (int)strcspn(at, ":");
-
-        (void)snprintf(
-            path, sizeof(path), "%.*s%s%s", len, at, len > 0 ? "/" : "", name);
-        if (is_executable(path))
-            return 1;
-        at += len;
-        if (*at == '\0')
-            return 0;
-    }
+    flaw_find(words, &f);
+    if (f.kind == FLAW_NONE || strstr(f.name, "%n") != NULL)
+        return;
+    if (f.kind == FLAW_MISSING)
+        (void)cli_error(CLI_OK,
+            "%s:%d: warning: exec: %s is missing or not executable", path, line,
+            f.name);
+    else
+        (void)cli_error(CLI_OK, "%s:%d: warning: exec: %s cannot start: %s",
+            path, line, f.name, f.cause);
 }
 
 void config_warn_of_programs(const struct config *c, const char *name)
@@ -52,11 +37,8 @@ void config_warn_of_programs(const struct config *c, const char *name)
         if (s->type != SECTION_CONSUMER || s->keys.consumer.exec == NULL)
             continue;
         char **words = command_line_split(s->keys.consumer.exec, name);
-        if (words != NULL && strstr(words[0], "%n") == NULL &&
-            !program_exists(words[0]))
-            (void)cli_error(CLI_OK,
-                "%s:%d: warning: exec: %s is missing or not executable",
-                c->path, s->line, words[0]);
+        if (words != NULL)
+            warn_of_program(c->path, s->line, words);
         free((void *)words);
     }
 }

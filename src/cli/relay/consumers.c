@@ -4,6 +4,7 @@
  * handler queues the program's output as the reply, inside a transaction. */
 #include "relay/consumers.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -14,6 +15,7 @@
 
 #include "base/rejection.h"
 #include "common/error.h"
+#include "common/flaw.h"
 #include "common/journal.h"
 #include "common/out.h"
 #include "ini/command_line.h"
@@ -24,6 +26,7 @@
 #include "remote.h"
 
 #define OUTPUT_IS_LOST "done, but the reply is larger than max_payload"
+#define CANNOT_START "the program cannot start: "
 
 enum { LOGGED_LINES = 8 };
 
@@ -157,6 +160,62 @@ static void log_errors(const struct exec_handler *h,
     }
 }
 
+/* Whether the loader has ended the program for lack of a library, before main.  Its
+ * message begins with the program's name, unlike that for a child of the program.
+ * Writes the cause to f. */
+static int lacks_library(struct flaw *f, const struct program_result *r)
+{
+    enum { LOADER_EXIT = 127 };
+    char errors[sizeof(r->errors) + 1] = "";
+    char library[64];
+
+    memcpy(errors, r->errors, r->errors_len);
+    if (r->end != PROGRAM_EXITED || r->number != LOADER_EXIT || !f->is_binary ||
+        strstr(errors, f->name) != errors ||
+        sscanf(errors + strlen(f->name),
+            ": error while loading shared libraries: %63[^:]", library) != 1)
+        return 0;
+    f->kind = FLAW_CERTAIN;
+    (void)snprintf(
+        f->cause, sizeof(f->cause), "its library %s cannot be loaded", library);
+    return 1;
+}
+
+/* Adds the error of a failed start to f.  Unless that error is about the program's
+ * file or the command, a later start may succeed. */
+static void explain_start(struct flaw *f, int err)
+{
+    int is_lasting = err == ENOEXEC || err == EACCES || err == EPERM ||
+                     err == ELOOP || err == ELIBBAD || err == EISDIR ||
+                     err == E2BIG;
+
+    if (err == E2BIG)
+        (void)snprintf(f->cause, sizeof(f->cause),
+            "the attributes are too large for the environment");
+    else if (f->kind != FLAW_LIKELY || err != ENOEXEC)
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
+        (void)snprintf(f->cause, sizeof(f->cause), "%s", strerror(err));
+    f->kind = is_lasting ? FLAW_CERTAIN : FLAW_NONE;
+}
+
+/* Ends an attempt whose program has not started, and so has done nothing. */
+static enum postbag_outcome fail_to_start(struct exec_handler *h,
+    const struct postbag_command *cmd, const struct flaw *f)
+{
+    int is_passing = f->kind == FLAW_CERTAIN && flaw_is_being_written(f);
+    char reason[POSTBAG_REASON_MAX];
+
+    (void)snprintf(h->error, sizeof(h->error), "cannot run %s: %s%s", f->name,
+        f->cause, is_passing ? ", but it is still being written" : "");
+    log_line(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
+    /* The reason must leave room for its flag. */
+    (void)snprintf(reason, sizeof(reason), CANNOT_START "%.*s",
+        (int)(sizeof(reason) - sizeof(CANNOT_START)), f->cause);
+    (void)rejection_set(cmd, reason, REJECTION_UNSTARTED);
+    return f->kind == FLAW_CERTAIN && !is_passing ? POSTBAG_REJECT
+                                                  : POSTBAG_RETRY;
+}
+
 /* Map the way the program ended to the command's outcome.  Unless that is
  * POSTBAG_DONE, write the reason to h->error. */
 static enum postbag_outcome judge(
@@ -166,6 +225,7 @@ static enum postbag_outcome judge(
         " (SIGSYS, a forbidden system call: see SystemCallFilter in the unit)";
     const char *name = h->argv[0];
 
+    assert(r->end != PROGRAM_NOT_STARTED);
     switch (r->end) {
     case PROGRAM_EXITED:
         if (r->number == 0)
@@ -177,16 +237,6 @@ static enum postbag_outcome judge(
         (void)snprintf(h->error, sizeof(h->error), "%s died of signal %d%s",
             name, r->number, r->number == SIGSYS ? sigsys_hint : "");
         return POSTBAG_RETRY;
-    case PROGRAM_NOT_STARTED:
-        if (r->number == E2BIG) {
-            (void)snprintf(h->error, sizeof(h->error),
-                "its attributes are too large for the environment");
-            return POSTBAG_REJECT;
-        }
-        (void)snprintf(h->error, sizeof(h->error), "cannot run %s: %s", name,
-            /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
-            strerror(r->number));
-        return POSTBAG_RETRY;
     case PROGRAM_TIMED_OUT:
         (void)snprintf(h->error, sizeof(h->error),
             "%s was killed after exec_timeout_ms", name);
@@ -195,6 +245,7 @@ static enum postbag_outcome judge(
         (void)snprintf(h->error, sizeof(h->error),
             "%s printed more than exec_max_output", name);
         return POSTBAG_REJECT;
+    case PROGRAM_NOT_STARTED:
     case PROGRAM_INTERRUPTED:
     default:
         (void)snprintf(h->error, sizeof(h->error),
@@ -216,7 +267,13 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     const struct consumer_keys *k = h->keys;
     struct environment env;
     struct program_result r = {.end = PROGRAM_NOT_STARTED, .number = ENOMEM};
+    struct flaw f;
+
+    flaw_find(h->argv, &f);
+    if (f.kind == FLAW_MISSING || f.kind == FLAW_CERTAIN)
+        return fail_to_start(h, cmd, &f);
     struct program p = {.argv = h->argv,
+        .binary = f.is_binary && f.name == h->argv[0] ? f.file : NULL,
         .env = env.variables,
         .input = cmd->payload,
         .input_len = cmd->payload_len,
@@ -234,6 +291,10 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         run_lock_note_exit(&h->lock);
     free(env.text);
     log_errors(h, cmd, &r);
+    if (r.end == PROGRAM_NOT_STARTED)
+        explain_start(&f, r.number);
+    if (r.end == PROGRAM_NOT_STARTED || lacks_library(&f, &r))
+        return fail_to_start(h, cmd, &f);
     enum postbag_outcome outcome = judge(h, &r);
     if (outcome != POSTBAG_DONE)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
@@ -244,11 +305,8 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         (void)rejection_set(cmd, "the program was killed while it ran", 1);
     if (outcome != POSTBAG_REJECT)
         return outcome;
-    if (r.end != PROGRAM_EXITED)
-        return fail_for_good(
-            cmd, r.end == PROGRAM_OVERFLOWED
-                     ? "the reply is larger than exec_max_output"
-                     : "the attributes are too large");
+    if (r.end == PROGRAM_OVERFLOWED)
+        return fail_for_good(cmd, "the reply is larger than exec_max_output");
     /* The program has rejected the command.  The first line of its standard
      * output is the reason that the command's sender gets.  Standard error is
      * only logged. */

@@ -74,7 +74,10 @@ static void become_program(struct child *c, pid_t parent, long fd_limit)
         (void)signal(number, SIG_DFL);
     (void)sigemptyset(&none);
     (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
-    (void)execvpe(c->program->argv[0], c->program->argv, c->program->env);
+    if (c->program->binary != NULL)
+        (void)execve(c->program->binary, c->program->argv, c->program->env);
+    else
+        (void)execvpe(c->program->argv[0], c->program->argv, c->program->env);
 }
 
 /* ---- starting ---------------------------------------------------------- */
@@ -259,10 +262,11 @@ static void reap(const struct child *c)
     struct program_result *r = c->result;
     int status = 0;
 
+    /* A program whose status is lost has still run. */
     while (waitpid(c->pid, &status, 0) < 0) {
         if (errno != EINTR) {
-            r->end = PROGRAM_NOT_STARTED;
-            r->number = errno;
+            if (r->end == PROGRAM_EXITED)
+                r->number = -1;
             return;
         }
     }

@@ -15,6 +15,9 @@
 
 struct program {
     char *const *argv; /* argv[0] is looked up in PATH */
+    /* The path of argv[0] if that is no script, or else NULL.  Without it, a shell
+     * would get a file that the kernel refuses. */
+    const char *binary;
     char *const *env;
     const char *input;
     size_t input_len;
