@@ -71,7 +71,8 @@ POSTBAG_CHECK int postbag__consumer_set_options(struct consumer *who,
 /* Returns the number of consumers that have no `slow` function. */
 size_t postbag__consumers_quick(const struct consumers *c);
 /* Returns NULL if no consumer has that name. */
-struct consumer *postbag__consumers_find(struct consumers *c, const char *name);
+struct consumer *postbag__consumers_find(
+    const struct consumers *c, const char *name);
 /* Does any consumer's filter match this topic? */
 int postbag__consumers_match(const struct consumers *c, const char *topic);
 /* Returns the filter to subscribe to for consumer n.  That is the consumer's own

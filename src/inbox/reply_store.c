@@ -194,7 +194,7 @@ static int find_dead(
     int found = SQL_SELECT(db, &out->row,
         "SELECT json_patch('{}', json_object('status', r.status, 'reason', "
         "r.reason)),"
-        " reply_id" DEAD_REPLIES
+        " reply_id, arrival" DEAD_REPLIES
         " AND consumer = ?1 AND source = ?2 AND id = ?3",
         POSTBAG__INBOX_NAME(a));
     out->message.struct_size = sizeof(out->message);
@@ -203,6 +203,7 @@ static int find_dead(
     if (postbag__col_copy(&out->row, 1, out->id.b, sizeof(out->id.b)))
         out->message.id = &out->id;
     out->message.headers = postbag__col_text(&out->row, 0);
+    out->dead_arrival = postbag__col_i64(&out->row, 2);
     return 1;
 }
 
@@ -264,6 +265,7 @@ static void read_kept(struct reply_row *r)
     r->kept.wall_ms = postbag__col_i64(s, 21);
     if (postbag__col_copy(s, 22, r->kept.boot, sizeof(r->kept.boot)))
         r->kept.mono_ms = postbag__col_i64(s, 23);
+    r->has_no_effect = postbag__col_i64(s, 24) != 0;
 }
 
 int postbag__reply_priority(
@@ -286,8 +288,9 @@ int postbag__kept_next(struct db *db, int64_t after, struct reply_row *out)
     memset(out, 0, sizeof(*out));
     found = SQL_SELECT(db, &out->row,
         "SELECT payload" FIELDS ", n, arrival, consumer, id, response_topic,"
-        " correlation_data, headers, status, is_allowed, kept_ms, boot, mono_ms"
-        " FROM main.inbox_reply WHERE n > ?1 ORDER BY n LIMIT 1",
+        " correlation_data, headers, status, is_allowed, kept_ms, boot, "
+        "mono_ms" FIELD("no_effect") " FROM main.inbox_reply WHERE n > ?1 "
+                                     "ORDER BY n LIMIT 1",
         SQL_INT(after));
     if (found != 1)
         return found;

@@ -44,12 +44,16 @@ struct reply_row {
     struct stmt row;
     struct postbag_message message;
     struct postbag_id id;
+    /* For the stored reply of a dead command, its arrival number.  Otherwise 0. */
+    int64_t dead_arrival;
     /* The fields below are set only for a reply from table inbox_reply. */
     int64_t n;
     struct postbag_command command;
     /* The value for the reply's header `status`.  It is set only by
      * postbag__kept_add_dead, and is otherwise NULL. */
     const char *status;
+    /* Set if the puller says that none of its failed attempts has had an effect. */
+    int has_no_effect;
     /* Set if the reply's topic has already passed the check against reply_topics,
      * so that the check is not repeated. */
     int is_allowed;

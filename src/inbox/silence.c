@@ -6,11 +6,14 @@
 #include <string.h>
 
 #include "db/db.h"
+#include "inbox/failure.h"
 #include "inbox/identity/identity.h"
 #include "inbox/inbox_errors.h"
 #include "inbox/reply_store.h"
 
-enum { DONE = 1, EXPIRED = 2, FAILED = 4 };
+/* ACTED is the success of an action at most once, and BEGUN a failure that may have had
+ * an effect. */
+enum { DONE = 1, EXPIRED = 2, FAILED = 4, BEGUN = 8, ACTED = 16 };
 
 /* A duplicate by some other id, such as one in the payload, may be a command that the
  * back end sends for the first time. */
@@ -25,11 +28,37 @@ static int is_repeat_by_back_end(
            memcmp(id, a->id, a->id_len) == 0;
 }
 
+static int is_action(const struct consumer *who)
+{
+    return who != NULL && who->has_outside_effect && who->max_attempts == 1;
+}
+
+/* Adds the ending of a row that has failed or expired, as `ending` says.  Returns 1 if
+ * the row has no reply or a withheld one, 0, or an error.  `who` is NULL for a consumer
+ * of another relay. */
+static int add_failure(struct db *db, const struct consumer *who,
+    int64_t arrival, unsigned ending, unsigned *endings)
+{
+    int is_plain = who != NULL && who->handler != NULL && who->slow == NULL;
+    struct failure f;
+    int is_silent = postbag__reply_is_missing(db, arrival);
+
+    if (is_silent < 0)
+        return is_silent;
+    /* A reply that is stored says for itself whether the work had begun. */
+    int err = postbag__failure_judge(db, arrival, NULL,
+        is_plain || !is_silent ? FAILURE_ALL_HARMLESS : 0, &f);
+    postbag__finish(&f.row);
+    *endings |= f.has_begun ? BEGUN : ending;
+    return err != POSTBAG_OK ? err : is_silent || f.is_withheld;
+}
+
 /* Reads the rows of all consumers, since one of another relay may still reply.  A done
  * row with an error was discarded or dropped.  A handler's own error may begin with
  * "expired" too, but then the command has an attempt. */
-int postbag__silence_find(struct db *db, const struct postbag_frame *f,
-    const struct inbox_arrival *a, unsigned *endings)
+int postbag__silence_find(struct db *db, const struct consumers *consumers,
+    const struct postbag_frame *f, const struct inbox_arrival *a,
+    unsigned *endings)
 {
     struct stmt s;
     int is_silent = 1;
@@ -39,7 +68,9 @@ int postbag__silence_find(struct db *db, const struct postbag_frame *f,
     /* clang-format off */
     int found = SQL_SELECT(db, &s,
         POSTBAG__INBOX_CONSUMERS
-        " SELECT arrival, state = 'done' AND error IS NULL,"
+        " SELECT arrival, consumer, state = 'dead' OR state = 'done'"
+        "  AND error NOT NULL AND result IS NULL"
+        "  AND error NOT IN ('" INBOX_REPLY_DELETED "', '" INBOX_REPLY_TOO_LARGE "'),"
         "  attempts = 0 AND " INBOX_HAS_EXPIRED
         " FROM c CROSS JOIN main.inbox"
         " ON consumer = name AND source = ?2 AND id = ?3",
@@ -47,10 +78,17 @@ int postbag__silence_find(struct db *db, const struct postbag_frame *f,
     /* clang-format on */
 
     for (; found == 1 && is_silent == 1; found = postbag__row(&s)) {
-        is_silent = postbag__reply_is_missing(db, postbag__col_i64(&s, 0));
-        *endings |= postbag__col_i64(&s, 1)   ? DONE
-                    : postbag__col_i64(&s, 2) ? EXPIRED
-                                              : FAILED;
+        int64_t arrival = postbag__col_i64(&s, 0);
+        const struct consumer *who =
+            postbag__consumers_find(consumers, postbag__col_string(&s, 1));
+
+        if (postbag__col_i64(&s, 2)) {
+            is_silent = add_failure(db, who, arrival,
+                postbag__col_i64(&s, 3) ? EXPIRED : FAILED, endings);
+        } else {
+            is_silent = postbag__reply_is_missing(db, arrival);
+            *endings |= is_action(who) ? ACTED : DONE;
+        }
     }
     postbag__finish(&s);
     return found < 0 ? found : is_silent;
@@ -60,7 +98,10 @@ int postbag__silence_find(struct db *db, const struct postbag_frame *f,
 const char *postbag__silence_headers(unsigned endings)
 {
     assert(endings != 0);
-    return endings == DONE      ? "{\"status\":\"done\"}"
-           : endings == EXPIRED ? "{\"status\":\"expired\"}"
-                                : "{\"status\":\"failed\"}";
+    if (endings == DONE || (endings & ACTED) != 0)
+        return "{\"status\":\"done\"}";
+    if ((endings & (DONE | BEGUN)) != 0)
+        return "{\"status\":\"failed\",\"reason\":\"" FAILURE_HAS_BEGUN "\"}";
+    return endings == EXPIRED ? "{\"status\":\"expired\"}"
+                              : "{\"status\":\"failed\"}";
 }

@@ -10,16 +10,19 @@
  * command, so it does not matter if a search misses one. */
 enum { PAUSE_US = 1000 * 1000, NEWEST_ROWS = 256 };
 
-/* A command that died without an attempt was not answered by its consumer. */
-#define IS_ANSWERED(row) \
+/* A command that died without an attempt was not answered by its consumer.  Nor was one
+ * whose failure is not reported, as the parameter `is_reported` says. */
+#define IS_ANSWERED(row, is_reported) \
     "(" row ".state = 'done' AND " row ".reply NOT NULL OR " row \
-    ".state = 'dead' AND ?5 AND " row ".attempts > 0 AND " row \
+    ".state = 'dead' AND " is_reported " AND " row ".attempts > 0 AND " row \
     ".response_topic NOT NULL)"
 
 /* The copies of one command follow each other in the order of the consumers.  Their
  * ids differ if those have different settings of `identity`.  The unary plus keeps
- * SQLite from reading all rows of a consumer. */
-static int warn_of_pair(struct two_answers *t, const char *a, const char *b)
+ * SQLite from reading all rows of a consumer.  A failure beside a consumer with an
+ * outside effect is withheld (failure.h). */
+static int warn_of_pair(
+    struct two_answers *t, const struct consumer *a, const struct consumer *b)
 {
     char topic[80];
     struct stmt s;
@@ -30,10 +33,11 @@ static int warn_of_pair(struct two_answers *t, const char *a, const char *b)
         "  max(?3, (SELECT max(arrival) FROM inbox) - ?6) - ?4"
         " AND +a.consumer = ?1 AND +b.consumer = ?2 AND +b.topic = a.topic"
         " AND +b.received_ms = a.received_ms"
-        " AND " IS_ANSWERED("a") " AND " IS_ANSWERED("b"),
-        SQL_TEXT(a), SQL_TEXT(b), SQL_INT(t->from),
-        SQL_INT((int64_t)t->consumers->count - 1), SQL_INT(t->reply_dead),
-        SQL_INT(NEWEST_ROWS));
+        " AND " IS_ANSWERED("a", "?5") " AND " IS_ANSWERED("b", "?7"),
+        SQL_TEXT(a->name), SQL_TEXT(b->name), SQL_INT(t->from),
+        SQL_INT((int64_t)t->consumers->count - 1),
+        SQL_INT(t->reply_dead && !b->has_outside_effect), SQL_INT(NEWEST_ROWS),
+        SQL_INT(t->reply_dead && !a->has_outside_effect));
 
     if (found == 1) {
         postbag__printable(topic, sizeof(topic), postbag__col_string(&s, 0));
@@ -41,7 +45,7 @@ static int warn_of_pair(struct two_answers *t, const char *a, const char *b)
             "consumers %s and %s both answered a command on %s: narrow a "
             "filter,"
             " or let one finish it without a reply",
-            a, b, topic);
+            a->name, b->name, topic);
     }
     postbag__finish(&s);
     return found == 1;
@@ -83,7 +87,7 @@ void postbag__two_answers_step(
                 unfinished = find_unfinished(t);
             uint64_t bit = UINT64_C(1) << pairs++ % 64;
             if (t->from != 0 && (t->warned & bit) == 0 &&
-                warn_of_pair(t, list[a].name, list[b].name))
+                warn_of_pair(t, &list[a], &list[b]))
                 t->warned |= bit;
         }
     }

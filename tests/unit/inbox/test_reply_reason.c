@@ -135,7 +135,7 @@ CASE(test_sender_learns_of_an_interrupted_slow_part_even_after_the_expiry)
             cases[i][0]);
         assert_int_equal(sqlite3_exec(d->t.app, sql, NULL, NULL, NULL), 0);
         work_all(d);
-        expect_last_reply(d, cases[i][1], INBOX_CRASHED);
+        expect_last_reply(d, cases[i][1], "its work had begun; " INBOX_CRASHED);
     }
 }
 
@@ -274,7 +274,7 @@ CASE(test_postbag_inbox_put_off_sends_a_failure_reply_only_if_given_a_reason)
     expect_last_reply(d, "rejected", "too?much");
     put_off(d, "res/1",
         (struct postbag_put_off){.max_attempts = 1, .reason = "stuck"});
-    expect_last_reply(d, "failed", "stuck");
+    expect_last_reply(d, "failed", "its work had begun; stuck");
     put_off(d, "res/1", (struct postbag_put_off){.reason = "later"});
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox"), 2);
     assert_string_equal(inbox(d, "group_concat(error)"),
