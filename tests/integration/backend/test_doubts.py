@@ -12,12 +12,12 @@ import rig
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import breaks, commands, withdrawals
+from postbag_backend.store import breaks, commands, replies, withdrawals
 from samples import health, message, reply
 from test_restores import OnPostgresql, OnSqlite, Server
 
 FIRST, LATER, SPARE = (f"{stream}-1000000000-{arrival}" for stream, arrival in
-                       (("aaaaaa", 1), ("aaaaaa", 2), ("bbbbbb", 0)))
+                       (("9f9f9f", 1), ("9f9f9f", 2), ("bbbbbb", 0)))
 WITHDRAWN = {"command": "withdrawn"}
 
 
@@ -149,7 +149,9 @@ class Rules(Server):
 
     def test_unsent_command_expires_after_a_deployment_and_a_past_break(self):
         self.fail_over()
-        self.sql("UPDATE postbag_break SET noted_ms = noted_ms - 1000")
+        for table in "postbag_break", "postbag_alarm":
+            self.sql(f"UPDATE {table} SET noted_ms = noted_ms - ?",
+                     breaks.WEEK_MS)
         self.insert("x")
         self.insert("y")
         self.deploy()
@@ -257,7 +259,7 @@ class Rules(Server):
 
     def test_report_with_only_the_stream_keeps_the_marks(self):
         self.send("x")
-        self.report("aaaaaa")
+        self.report("9f9f9f")
         self.send("y")
         self.expire()
         self.assertEqual(self.marks(), [FIRST])
@@ -279,13 +281,13 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
         request = self.lost()
         with contextlib.closing(open_database(self.place, False)) as other, \
                 other.transaction():
-            commands.note_replies(other, Topics(), [
+            replies.note(other, Topics(), [
                 each.message for each in wire.decode(Topics(), reply("x"))])
             self.sql("SET lock_timeout = 1000")
             self.answer(request, {"command": "stored"})
         self.assert_state("answered")
 
-    def test_narrow_role_cancels_by_the_recorded_doubts_and_is_warned(self):
+    def test_narrow_role_leaves_unsent_commands_to_a_worker(self):
         self.restore_unsent()
         self.start_worker()
         self.insert("y")
@@ -294,12 +296,12 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
                  " postbag_version, postbag_command, postbag_request,"
                  f" postbag_withdrawal TO {role}")
         self.place = self.place.replace("user=app", f"user={role}")
-        self.db = self.enterContext(
-            contextlib.closing(open_database(self.place, False)))
-        self.assertIn("cannot check for a restore",
+        self.assertIn("A worker will set the state of 2",
                       self.call("cancel", "a", "--all"))
-        self.assert_state("unknown")
-        self.assert_state("expired", name="y")
+        self.assert_state("waiting")
+        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assert_state("unknown", "sent before a restore")
+        self.assert_state("unknown", "may be missing", name="y")
 
 
 if __name__ == "__main__":

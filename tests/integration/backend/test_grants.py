@@ -57,9 +57,9 @@ class Grants(workers.Case):
         self.call("send", "a", "open", "--ttl=1h", "--db", self.url)
         self.server.sql(f'SET ROLE "{role}"; UPDATE postbag_command'
                         " SET expires_ms = expires_ms - 1")
+        self.assertEqual(self.count("postbag_deadline"), 1)
         said = self.call("cancel", "a", "--all", "--db", self.url_of(role))
         self.assertIn("Cancelled 1 ", said)
-        self.assertEqual(self.count("postbag_deadline"), 1)
 
     def test_service_gains_nothing_from_any_release(self):
         """It has the guide's rights, as far as the release has the tables."""

@@ -12,12 +12,14 @@ from ..db.database import Database
 from ..db.sqlite import Sqlite
 
 # Whoever uses the tables on the right also needs those of the script, which
-# hold no payloads or settings.
+# hold no settings. Only replies.sql has payloads, so its model is a table that
+# only a worker needs.
 MODELS: dict[str, tuple[str, ...]] = {
     "behind.sql": ("postbag_worker", "postbag_worker_state"),
-    **dict.fromkeys(("deadlines.sql", "forgotten.sql", "restores.sql",
-                     "returns.sql", "silence.sql", "withdrawals.sql"),
-                    ("postbag_gateway",))}
+    **dict.fromkeys(("deadlines.sql", "doubts.sql", "forgotten.sql",
+                     "restores.sql", "returns.sql", "silence.sql",
+                     "withdrawals.sql"), ("postbag_gateway",)),
+    "replies.sql": ("postbag_id",)}
 ROLE = """CASE grantee WHEN 0 THEN 'PUBLIC'
   ELSE quote_ident(pg_get_userbyid(grantee)) END"""
 # Only a worker inserts into a model. `forget` deletes from it, and records
