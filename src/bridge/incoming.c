@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/arena.h"
+#include "base/moment.h"
 #include "bridge/echo.h"
 #include "bridge/records.h"
 #include "bridge/transient.h"
@@ -187,7 +188,10 @@ enum column {
     HEADERS,
     ATTEMPTS,
     WAIT_MS,
-    REMAINING_MS
+    REMAINING_MS,
+    RECEIVED_MS,
+    BOOT,
+    MONO_MS
 };
 
 /* Parses an inbox row's headers.  Sets f->retain, f->is_text and
@@ -243,8 +247,17 @@ static struct incoming *copy_with_properties(struct bridge_context *ctx,
     return m;
 }
 
+static int has_reboot_ended_lifetime(struct stmt *row, const struct moment *now)
+{
+    struct moment arrival = {.wall_ms = postbag__col_i64(row, RECEIVED_MS)};
+
+    if (postbag__col_copy(row, BOOT, arrival.boot, sizeof(arrival.boot)))
+        arrival.mono_ms = postbag__col_i64(row, MONO_MS);
+    return postbag__moment_ends_deadline(&arrival, now, 0);
+}
+
 static int read_row(struct bridge_context *ctx, struct route *r,
-    struct stmt *row, struct incoming **out)
+    struct stmt *row, const struct moment *now, struct incoming **out)
 {
     struct postbag_frame f = {.topic = postbag__col_text(row, TOPIC),
         .content_type = postbag__col_text(row, CONTENT_TYPE),
@@ -278,7 +291,8 @@ static int read_row(struct bridge_context *ctx, struct route *r,
     m->is_retry = is_retry;
     m->wait_ms = wait_ms <= RETRY_MAX_MS ? wait_ms : 0;
     if (!postbag__col_is_null(row, REMAINING_MS)) {
-        m->is_expired = remaining_ms <= 0;
+        m->is_expired =
+            remaining_ms <= 0 || has_reboot_ended_lifetime(row, now);
         m->frame.expiry_s = (uint32_t)((remaining_ms + 999) / 1000);
     }
     return POSTBAG_OK;
@@ -293,8 +307,9 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
     *out = NULL;
     (void)port->boot_id(port->ctx, boot);
-    /* The last two columns are the time until the row's retry, and the time until
-     * its expiry.
+    const struct moment now = postbag__moment_now(port, boot);
+    /* The two computed columns are the time until the row's retry, and the time
+     * until its expiry.
      *
      * The time until expiry depends on the row's age.  If the row arrived during
      * this boot (?3), the age is measured with the monotonic clock (?4).
@@ -306,15 +321,16 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
         " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"
         " iif(due_boot = ?3, due_ms - ?4, 0),"
         " expires_ms - max(0, iif(boot = ?3, ?4 - mono_ms,"
-        "  iif(received_ms >= ?6, ?5 - received_ms, 0)))"
+        "  iif(received_ms >= ?6, ?5 - received_ms, 0))),"
+        " received_ms, boot, mono_ms"
         " FROM inbox WHERE consumer = ?1 AND state IN ('due', 'deferred')"
         " AND state = 'due' AND arrival > ?2 ORDER BY arrival LIMIT 1",
         SQL_TEXT(r->consumer), SQL_INT(after), SQL_BLOB(boot, sizeof(boot)),
-        SQL_INT(host_ms(&ctx->host)), SQL_INT(port->wall_ms(port->ctx)),
+        SQL_INT(now.mono_ms), SQL_INT(now.wall_ms),
         SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
 
     if (result == 1)
-        result = read_row(ctx, r, &row, out);
+        result = read_row(ctx, r, &row, &now, out);
     postbag__finish(&row);
     return result;
 }

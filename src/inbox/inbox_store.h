@@ -201,7 +201,8 @@ POSTBAG_CHECK int postbag__command_copy(
 /* Returns 1 if the command has expired, by its Message Expiry Interval or by its
  * attribute expirytime.  The caller then stores INBOX_COMMAND_EXPIRED as the error.
  * expirytime is checked only if the wall clock is set now, or was set when the
- * command arrived. */
+ * command arrived.  A reboot ends either deadline if the wall clock cannot tell how
+ * long the gateway was off. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
 /* Returns the row's command as the application gets it at the time `now`, that is,

@@ -284,6 +284,33 @@ class PlainSql(rig.Case):
                          year, name)
         self.assertEqual(self.puller().next()["id"], "fresh")
 
+    def test_reboot_ends_a_deadline_if_the_clock_cannot_tell_the_age(self):
+        db = self.puller().db
+        self.accept("1")
+        # The command arrives 100 s after a boot, and lives for an hour.
+        at, ttl = 1800000000, 3600000
+        until = '{"expirytime":"2027-01-15T09:00:00Z"}'
+        for case in (
+                (at, at + 30, 10, ttl, until, 0),  # a right clock
+                (at, 10, 10, ttl, None, 1),
+                (at, 10, 10, None, until, 1),
+                (at, 10, 10, None, '{"expirytime":"never"}', 0),
+                (100, 200, 200, ttl, None, 1),
+                (100, at + 30, 10, ttl, None, 1),
+                (100, at + 30, 10, ttl, until, 0),
+                (at, at - 20, 10, ttl, None, 1),  # saved before the arrival
+                (at, at + 5, 10, None, until, 1),
+                (at, at + 180, 200, ttl, None, 1),
+                (at, at + 100, 200, ttl, until, 0)):  # a container's restart
+            arrival_s, now_s, uptime_s, expires_ms, headers, expired = case
+            db.execute("UPDATE inbox SET boot = zeroblob(16), mono_ms = 100000,"
+                       " received_ms = ?, expires_ms = ?, headers = ?",
+                       (arrival_s * 1000, expires_ms, headers))
+            row = db.execute(NEXT, {
+                "consumer": "app", "boot": boot(), "now_ms": now_s * 1000,
+                "mono_ms": uptime_s * 1000}).fetchone()
+            self.assertEqual(row["expired"], expired, case)
+
     def test_dead_ones_let_their_key_go_on(self):
         puller = self.puller()
         self.accept("1", "k")

@@ -96,6 +96,20 @@ class WayIn(TwoWayCase):
         self.assert_crossed(back=on("cmd", ["lasting"]))
         self.assertEqual(self.waiting("dead"), 1)
 
+    def test_a_lifetime_ends_if_the_clock_is_earlier_after_a_reboot(self):
+        self.begin()
+        near = self.link(self.local)
+        self.bridge("cmd in", local=near.uri())
+        near.down()
+        self.cloud.send("cmd", "late", b"\2\0\1\0\0")  # for 18 hours
+        self.cloud.send("cmd", "lasting")
+        wait_for(lambda: self.waiting() == 2, "both are stored")
+        self.sql("UPDATE inbox SET boot = zeroblob(16),"
+                 " received_ms = received_ms + 3600000")
+        near.up()
+        self.assert_crossed(back=on("cmd", ["lasting"]))
+        self.assertEqual(self.waiting("dead"), 1)
+
     def test_incoming_message_waits_until_the_local_acl_allows_its_topic(self):
         self.write("acl", "topic readwrite mark/#\ntopic read cmd\n")
         self.begin(local=[f"acl_file {self.path('acl')}"])

@@ -80,8 +80,10 @@ class Dosing:
                           else ("interrupted",))
 
     def test_command_from_before_a_reboot_does_not_start(self):
-        # Its time of arrival is unset, so only the uptime counts as its age.
+        # It arrived a minute before this boot, and has not expired.
         self.order(1, expires_ms=mono_ms() + 3600000, boot=OTHER_BOOT)
+        self.db.run("UPDATE inbox SET received_ms = ?",
+                    int(time.time() * 1000) - mono_ms() - 60000)
         self.order(2)
         self.app()
         self.assertEqual(self.results(2), {1: "not started", 2: "done"})

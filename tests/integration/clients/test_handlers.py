@@ -346,19 +346,23 @@ class Handlers:
         self.store("ok", id="jump", expires_ms=HOUR_MS)
         self.store("ok", id="off long", expires_ms=days, boot=OTHER_BOOT)
         self.store("ok", id="off briefly", expires_ms=days, boot=OTHER_BOOT,
-                   received_ms=WALL_MS + days)
+                   received_ms=WALL_MS + days - mono_ms() - HOUR_MS)
+        self.store("ok", id="saved clock", expires_ms=days, boot=OTHER_BOOT,
+                   received_ms=WALL_MS + days + HOUR_MS)
         self.store("ok", id="header",
                    headers='{"expirytime":"2025-01-01T00:00:00Z"}')
         self.once(wallMs=WALL_MS + days + 1000)
         self.store("ok", id="no clock", expires_ms=days, boot=OTHER_BOOT,
                    headers='{"expirytime":"2025-01-01T00:00:00Z"}')
+        self.store("ok", id="no deadline", boot=OTHER_BOOT)
         self.once(wallMs=1000)
-        self.assertEqual(self.effects(), ["jump", "off briefly", "no clock"])
+        self.assertEqual(self.effects(),
+                         ["jump", "off briefly", "no deadline"])
         self.assertEqual(self.kept("id, status")[0], ("late", "expired"))
         self.assertEqual(
             [row[1:] for row in self.inbox("state, attempts, substr(error, 1,"
                                            " 8)") if row[0] == "dead"],
-            [(0, "expired:")] * 3)
+            [(0, "expired:")] * 5)
 
     def test_full_outbox_does_not_use_up_the_attempts_of_a_command(self):
         self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"

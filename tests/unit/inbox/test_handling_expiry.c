@@ -83,21 +83,50 @@ CASE(test_command_expires_by_the_wall_clock_across_a_reboot)
     assert_int_equal(script.ran, 0);
 }
 
-/*
- * The wall clock is unset after the reboot, so the time since boot is taken as the
- * commands' age. After 10 s, command "1" has expired, but "2" has not.
- */
-CASE(test_uptime_decides_expiry_if_the_clock_is_unset_after_a_reboot)
+/* The command expires at 1800000060000 by the wall clock. */
+static void set_expiry_time(struct inbox_world *w)
 {
-    deliver_for(w, "1", 10);
-    deliver_for(w, "2", 20);
-    w->wall_ms = 60000;
-    reboot(w);
-    w->mono_us = 10000000;
-    assert_int_equal(world_run_one(w), 1);
-    assert_int_equal(script.ran, 0);
-    assert_int_equal(world_run_one(w), 1);
-    assert_string_equal(script.ids, "2 ");
+    temp_db_run(&w->t, "UPDATE inbox SET headers = json_object('expirytime',"
+                       " '2027-01-15T08:01:00Z') WHERE state = 'due'");
+}
+
+/* Each command arrives 100 s after a boot.  The times of day count from an hour
+ * before its expirytime. */
+CASE(test_deadline_ends_with_a_reboot_if_the_clock_cannot_tell_the_age)
+{
+    enum { UNSET = -1, TTL = 1, TIME = 2 };
+    static const struct {
+        int arrival_s, now_s, uptime_s;
+        int forms, runs;
+    } cases[] = {
+        {0, 30, 10, TTL | TIME, 1}, /* a quick reboot with a right clock */
+        {0, UNSET, 10, TTL, 0}, {0, UNSET, 10, TIME, 0}, {0, UNSET, 10, 0, 1},
+        {UNSET, UNSET, 200, TTL, 0}, {UNSET, 30, 10, TTL, 0},
+        {UNSET, 30, 10, TTL | TIME, 1},
+        {0, -20, 10, TTL, 0}, /* the clock was saved before the arrival */
+        {0, 5, 10, TIME, 0}, {0, 180, 200, TTL, 0},
+        {0, 100, 200, TTL | TIME, 1}, /* only a container has restarted */
+    };
+    const int64_t zero_ms = INT64_C(1800000060000) - 3600000;
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        int64_t before = effects(w);
+
+        w->mono_us = 100000000;
+        w->wall_ms = cases[i].arrival_s == UNSET ? 100000 : zero_ms;
+        deliver_for(w, (char[]){(char)('a' + i), '\0'},
+            cases[i].forms & TTL ? 3600 : 0);
+        if (cases[i].forms & TIME)
+            set_expiry_time(w);
+        reboot(w);
+        w->mono_us = cases[i].uptime_s * INT64_C(1000000);
+        w->wall_ms = cases[i].now_s == UNSET
+                         ? w->mono_us / 1000
+                         : zero_ms + cases[i].now_s * INT64_C(1000);
+        assert_int_equal(world_run_one(w), 1);
+        if (effects(w) - before != cases[i].runs)
+            fail_msg("case %zu", i);
+    }
 }
 
 /* ---- the time that a command has left ----------------------------------- */
@@ -129,13 +158,6 @@ static uint64_t time_left(struct inbox_world *w)
     return left_ms;
 }
 
-/* The command expires at 1800000060000 by the wall clock. */
-static void set_expiry_time(struct inbox_world *w)
-{
-    temp_db_run(&w->t, "UPDATE inbox SET headers = json_object('expirytime',"
-                       " '2027-01-15T08:01:00Z') WHERE state = 'due'");
-}
-
 CASE(test_command_without_expiry_has_0_left)
 {
     deliver_for(w, "1", 0);
@@ -152,16 +174,13 @@ CASE(test_time_left_shrinks_with_each_retry_whatever_the_wall_clock_does)
     assert_int_equal(time_left(w), 1);
 }
 
-CASE(test_time_left_after_a_reboot_follows_the_wall_clock_or_else_the_uptime)
+CASE(test_time_left_after_a_reboot_follows_the_wall_clock)
 {
     script.outcome = POSTBAG_RETRY;
     deliver_for(w, "1", 100);
     w->wall_ms += 30000;
     reboot(w);
     assert_int_equal(time_left(w), 70000);
-    w->wall_ms = 60000;
-    reboot(w);
-    assert_int_equal(time_left(w), 99000);
 }
 
 CASE(test_time_left_is_that_of_the_earlier_of_both_expiries)
