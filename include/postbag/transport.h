@@ -340,8 +340,9 @@ struct postbag_transport_ops {
         warns for all of those days, and sees a renewal only when it reconnects. */
     void (*validity)(
         struct postbag_transport *t, int64_t *start_s, int64_t *end_s);
-    /** Copy a frame and publish it with QoS 0, for postbag_publish_live().  No event
-        follows.  Blocks and fails like `send`.  Return EAGAIN instead of queueing
+    /** Copy a frame and publish it with QoS 0, for postbag_publish_live() and
+        for the question for the server's time.  No event follows.
+        Blocks and fails like `send`.  Return EAGAIN instead of queueing
         more than a few frames.  Also provide `transfers`, or the engine cannot keep
         a flood of live values from delaying alarms. */
     int (*send_qos0)(

@@ -35,6 +35,8 @@ struct command_decoder {
      * It is "" if the attribute is valid or absent. */
     char bad_expiry[64];
 
+    int64_t expiry_ms; /* the attribute expirytime, or INT64_MAX */
+
     /* Storage for the strings that `arrival` points to. */
     char *headers;
     struct arena rpc_topic;

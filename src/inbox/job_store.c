@@ -9,8 +9,8 @@
 /* SQL fragments for withdrawing the jobs that the AWS Jobs service no longer
  * lists.  The column expires_ms is a job's lifetime.  Withdrawing a job sets it
  * to 1, so that the job expires at once.  That value also marks the job as
- * withdrawn.  No other job has the value 1, because real lifetimes are whole
- * seconds. */
+ * withdrawn.  No other job has the value 1, because decoder.c gives none so short a
+ * lifetime. */
 #define DUE_JOBS \
     " WHERE consumer = ?1 AND state IN ('due', 'deferred') AND topic = ?4"
 #define IS_NEXT "(?5 AND source = ?2 AND id = ?3)"

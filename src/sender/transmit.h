@@ -34,5 +34,9 @@ POSTBAG_CHECK int postbag__transmit_frame(struct transmit *x,
  * the transport's `send`, or EINVAL if the frame breaks the broker's limits. */
 POSTBAG_CHECK int postbag__transmit_aside(
     struct transmit *x, const struct postbag_frame *frame);
+/* Sends a frame with QoS 0, which takes no place in the window and has no result.
+ * Returns EINVAL also if the transport cannot do that. */
+POSTBAG_CHECK int postbag__transmit_qos0(
+    struct transmit *x, const struct postbag_frame *frame);
 
 #endif

@@ -43,7 +43,9 @@ class Once(Case):
         self.worker.pause()
         self.db.put("before the first question", TOPIC)
         relay = self.start_relay("--once")
-        rig.wait_for(questions.messages, "the first question")
+        # A gateway without NTP also asks for the time, with an empty question.
+        rig.wait_for(lambda: any('"ask":[[' in each for each in
+                                 questions.payloads()), "the first question")
         self.db.put("after it", TOPIC)
         self.worker.resume()
         rig.wait_for(lambda: not relay.is_running(), "the relay's end")
