@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "inbox/mark.h"
 #include "outbox/receipt_store.h"
+#include "schema/meta_keys.h"
 
 #define OF_LANE " WHERE dest = ?1 AND lane = ?2"
 /* A delivery counts as recent if the clock was not set. */
@@ -40,6 +41,21 @@ static int find_start(
         SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(old), SQL_TO(upto));
 }
 
+/* The stored seq stays below the rows that the cursor has passed without a receipt. */
+static int note_confirmed(const struct dest *d)
+{
+    return SQL_RUN(d->db,
+        "INSERT INTO outbox_meta SELECT '" META_TAKEN_BACK "' || lane || dest,"
+        " (SELECT min(seq) - 1 FROM (SELECT confirmed + 1 AS seq"
+        "  UNION ALL SELECT seq FROM outbox_owed"
+        "  WHERE dest = ?1 AND priority = lane"
+        "  UNION ALL SELECT seq FROM outbox_held"
+        "  WHERE dest = ?1 AND priority = lane AND state <> 'dead'))"
+        " FROM outbox_receipt WHERE dest = ?1"
+        " ON CONFLICT DO UPDATE SET value = max(value, excluded.value)",
+        SQL_TEXT(d->name));
+}
+
 static int take_back(const struct dest *d, const int64_t *upto)
 {
     int err = postbag__receipt_is_used(d);
@@ -47,6 +63,8 @@ static int take_back(const struct dest *d, const int64_t *upto)
     if (err == 0)
         return postbag__fail(&d->db->fault, POSTBAG_ESTATE,
             "this gateway has no receipts: set receipt_topic in its file");
+    if (err == 1)
+        err = note_confirmed(d);
     for (int i = 0; i < POSTBAG__LANES && err >= 0; i++)
         err = SQL_RUN(d->db,
             "UPDATE outbox_receipt SET confirmed = min(confirmed, max(?3,"

@@ -142,6 +142,10 @@ POSTBAG_CHECK int postbag__receipt_fetch(
  * Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_replaced(
     const struct dest *d, int64_t seq);
+/* Had the message `seq` got its receipt, before a resend took that back?  Returns 1,
+ * 0 or an error. */
+POSTBAG_CHECK int postbag__receipt_was_taken_back(
+    const struct dest *d, int lane, int64_t seq);
 /* Deletes the copy of the message `seq` from outbox_owed, if there is one. */
 POSTBAG_CHECK int postbag__receipt_forget(const struct dest *d, int64_t seq);
 /* Drops the unconfirmed message `seq`, and records in outbox_lost that the back

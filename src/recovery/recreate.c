@@ -333,6 +333,7 @@ static const struct step {
         NULL},
     {" outbox,",
         "DELETE FROM outbox_meta WHERE key GLOB '" META_STREAMS "*'"
+        " OR key GLOB '" META_TAKEN_BACK "*'"
         " OR key GLOB '" META_RETAIN_OUT "*'"
         " OR key GLOB '" META_FORWARD_RETAINED "*'", NULL},
     {" inbox,",

@@ -36,7 +36,9 @@
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
 #define RECEIPT_FORGET_META \
     "DELETE FROM outbox_meta WHERE key IN ('" META_PACED "' || ?1," \
-    " '" META_RECEIPTS "' || ?1, '" META_STREAMS "' || ?1)"
+    " '" META_RECEIPTS "' || ?1, '" META_STREAMS "' || ?1)" \
+    " OR key GLOB '" META_TAKEN_BACK "*'" \
+    " AND substr(key, length('" META_TAKEN_BACK "') + 2) = ?1"
 
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 

@@ -2,7 +2,6 @@
 """Tests requests with mosquitto, real relays and real workers."""
 import json
 import os
-import time
 from pathlib import Path
 
 import backend  # noqa: F401
@@ -89,25 +88,6 @@ class Postgresql(Sqlite):
     def setUp(self):
         super().setUp()
         self.use(self.url)
-
-    def test_resend_of_an_expired_message_is_no_loss(self):
-        def warned():
-            row, = json.loads(self.verb("status", "-ojson"))
-            return "receipts_expired" in row["problems"] and row
-
-        self.run_worker()
-        self.remote_relay("a", [])
-        self.call("put", "a.db", "gw/a/data", "-m1", f"--ttl={rig.WAIT_S}s",
-                  program=[rig.COMMAND])
-        expired = time.monotonic() + rig.WAIT_S
-        self.wait_confirmed(1)
-        rig.wait_for(lambda: time.monotonic() > expired, "the expiry",
-                     2 * rig.WAIT_S)
-        self.sql("DELETE FROM postbag_sequence")
-        self.verb("resend", "a")
-        self.assertFalse(rig.wait_for(warned, "the warning")["losing"])
-        self.sql("DELETE FROM postbag_request")
-        self.assertTrue(warned()["losing"])
 
 
 if __name__ == "__main__":

@@ -234,6 +234,79 @@ CASE(test_since_includes_what_was_delivered_without_a_clock)
     assert_string_equal(member("oldest_ms"), "");
 }
 
+static void put_expiring(struct bench *b, int priority, int count)
+{
+    for (int i = 0; i < count; i++)
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload, ttl_ms, priority)"
+            " VALUES ('tap', '', 60000, %d)",
+            priority);
+}
+
+/* Delivers messages in two lanes, which expire after their receipts. */
+static void confirm_and_expire(struct bench *b)
+{
+    put_expiring(b, 3, 1);
+    put_expiring(b, 0, 3 * WINDOW);
+    put_expiring(b, 3, 1);
+    serve_s(start(b), 70);
+    restore_empty_server();
+}
+
+static void assert_expired(struct bench *b, int dropped, int warned)
+{
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT sum(n) FROM outbox_lost"), dropped);
+    assert_int_equal(b->r.e.shared.meter.receipts_expired.count, warned);
+}
+
+CASE(test_resend_does_not_warn_of_messages_that_expired_after_their_receipt)
+{
+    confirm_and_expire(b);
+    ask(b, "resend", "{}");
+    serve_s(&b->r, 120);
+    assert_expired(b, 3 * WINDOW + 2, 0);
+
+    consumer.loses = "tap";
+    put_expiring(b, 0, 1);
+    serve_s(&b->r, 300);
+    assert_expired(b, 3 * WINDOW + 3, 1);
+}
+
+CASE(test_restarted_and_repeated_resend_does_not_warn_either)
+{
+    confirm_and_expire(b);
+    consumer.is_unresponsive = 1;
+    for (int i = 0; i < 2; i++) {
+        ask(b, "resend", "{}");
+        serve_s(&b->r, 10);
+    }
+    next_relay(b);
+    consumer.is_unresponsive = 0;
+    serve_s(start(b), 120);
+    assert_expired(b, 3 * WINDOW + 2, 0);
+}
+
+/* The first lost message is owed, and the second is still in the log. */
+CASE(test_resend_warns_of_expired_messages_that_never_had_a_receipt)
+{
+    b->r.options.receipt_topics = "tap";
+    confirm_and_expire(b);
+    consumer.loses = "tap";
+    consumer.is_unresponsive = 1;
+    put_expiring(b, 0, 1);
+    send_all(b, "other", 100);
+    put_expiring(b, 0, 1);
+    serve_s(&b->r, 70);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox_owed"), 1);
+    ask(b, "resend", "{}");
+    serve_s(&b->r, 10);
+    consumer.is_unresponsive = 0;
+    serve_s(&b->r, 300);
+    assert_expired(b, 3 * WINDOW + 4, 2);
+}
+
 static void put_alarm(struct bench *b)
 {
     sql_run(b->w.t.app,

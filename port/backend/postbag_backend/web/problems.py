@@ -167,9 +167,9 @@ PROBLEMS = {
         "Move the database to flash on the gateway."),
     "receipts_expired": (
         "Some messages expired before their receipt came.",
-        "Nothing is needed for a day after a resend. Otherwise they may be"
-        " lost: check `postbag-backend status --workers`, or raise their TTL"
-        " in the firmware."),
+        "They may be lost: check `postbag-backend status --workers`, or raise"
+        " their TTL in the firmware. With a release before 0.12.0, a gateway"
+        " also warns needlessly for a day after a resend."),
     "receipts_unanswered": (
         "Its questions for receipts get no answer.",
         "Check `postbag-backend status --workers`, and that the broker's"
