@@ -73,7 +73,7 @@ class Grants(workers.Case):
                 for table in tables.split(", ")
                 if self.value(f"SELECT to_regclass('{table}')")))
             before = self.rights(shop)
-            self.assertIn(("postbag_command", "INSERT"), before)
+            self.assertIn(("postbag_command", "DELETE"), before)
             self.init()
             self.assertEqual(self.rights(shop), before, release)
 

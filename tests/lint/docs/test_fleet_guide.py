@@ -309,6 +309,7 @@ class Fleet(Case):
         self.server.shell.run(
             "runuser -u postgres -- psql fleet -c 'BEGIN; SET ROLE shop;"
             " TABLE postbag_setting_state;"
+            " UPDATE postbag_command SET expires_ms = 0;"
             " DELETE FROM postbag_command WHERE sends = 0;"
             " DELETE FROM postbag_message RETURNING *; ROLLBACK'")
 

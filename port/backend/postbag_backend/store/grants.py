@@ -38,8 +38,9 @@ WHERE model.oid = to_regclass(?) AND added.oid = to_regclass(?)
       AND 'v' NOT IN (model.relkind, added.relkind))"""
 
 # An upgrade to release 0.11.0 let each writer of commands write these too.
-WIDENED = ("postbag_deadline", "postbag_inbox_mark")
-# The trigger's function writes with the rights of its owner.
+WIDENED = ("postbag_deadline", "postbag_inbox_mark", "postbag_withdrawal")
+# The trigger's function writes with the rights of its owner. A role that may
+# set a command's state records the withdrawal when it cancels.
 REVOKE = f"""
 SELECT DISTINCT 'REVOKE INSERT, UPDATE, DELETE ON ' || relname || ' FROM '
   || {ROLE} || ' CASCADE'
@@ -50,6 +51,8 @@ WHERE oid = to_regclass(?) AND privilege_type IN ('INSERT', 'UPDATE', 'DELETE')
     SELECT proowner FROM pg_proc WHERE proname = 'postbag_deadline_note')
   AND NOT has_table_privilege(name, 'postbag_gateway', 'DELETE')
   AND NOT has_any_column_privilege(name, 'postbag_gateway', 'INSERT, UPDATE')
+  AND NOT (relname = 'postbag_withdrawal'
+    AND has_column_privilege(name, 'postbag_command', 'state', 'UPDATE'))
 """
 # Unlike a row, a table's comment is restored together with its rights.
 CHECKED = "Postbag has checked the write rights."
@@ -60,6 +63,12 @@ NOTE_CHECKED = f"""SELECT 'COMMENT ON TABLE ' || relname || ' IS '
   || quote_literal(ltrim({COMMENT} || ' {CHECKED}'))
 FROM pg_class WHERE oid = to_regclass(?)"""
 log = logging.getLogger(__name__)
+
+
+def may_update(db: Database, table: str, column: str) -> bool:
+    """Whether the connection's role has that right."""
+    return isinstance(db, Sqlite) or bool(db.run(
+        "SELECT has_column_privilege(?, ?, 'UPDATE')", table, column)[0][0])
 
 
 def copy(db: Database, script: str, table: str) -> None:
