@@ -18,7 +18,8 @@ CANCEL, = re.findall("`(UPDATE postbag_command SET expires_ms[^`]*)`",
 INPUTS = {"id", "gateway", "name", "payload", "content_type", "key",
           "expires_ms", "structured"}
 WRITABLE = """SELECT relname, attname, kind FROM pg_class AS c
-JOIN pg_attribute ON attrelid = c.oid, unnest('{INSERT,UPDATE}'::text[]) AS kind
+JOIN pg_attribute ON attrelid = c.oid,
+unnest('{INSERT,UPDATE}'::text[]) AS kind
 WHERE relname ~ '^postbag' AND relkind IN ('r', 'v') AND attnum > 0
 AND relname NOT IN ('postbag_setting', 'postbag_command_extra')
 AND has_column_privilege(c.oid, attnum, kind)"""

@@ -17,6 +17,8 @@ REPORT_SUBTOPIC = "postbag/settings"
 # Half of the default max_payload, since a reply has the values and refusals.
 MAX_BYTES = 32768
 MAX_REPORT_BYTES = 4 * MAX_BYTES
+# Stands in for a report that a restore may have outdated.
+UNKNOWN_REPORT = b'{"values":{},"postbag.unknown":true}'
 MAX_DEPTH = 16
 NAME = re.compile(r"[A-Za-z][A-Za-z0-9_.-]{0,63}")
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")

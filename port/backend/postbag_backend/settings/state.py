@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from ..model import one_line
-from ..protocol.settings_document import ID_PREFIX, Document, parse_report
+from ..protocol.settings_document import (ID_PREFIX, UNKNOWN_REPORT, Document,
+                                          parse_report)
 
 MAX_REASON_LENGTH = 300
 # After more sends, an unanswered document no longer holds back a newer one.
@@ -63,15 +64,18 @@ class State:
         names = document.differences(report)
         errors = [f"{name}: {text}" for name, text in document.errors.items()]
         waits = command is not None and command.state == "waiting"
+        # The reply to any document, even an empty one, lists all values.
+        is_unknown = self.report == UNKNOWN_REPORT
         try:
-            payload = document.encode() if document.values else None
+            payload = (document.encode() if document.values or is_unknown
+                       else None)
         except ValueError as error:
             payload, errors = None, [str(error), *errors]
         if payload is None:
             self.digest, self.command = "", None
         elif command and waits and 0 < command.sends <= PATIENT_SENDS:
             payload = None  # its outcome comes first, which keeps the order
-        elif self._needs(payload, bool(names), waits):
+        elif self._needs(payload, bool(names) or is_unknown, waits):
             self.command = ID_PREFIX + uuid.uuid4().hex
             self.failure, waits = None, True
         else:

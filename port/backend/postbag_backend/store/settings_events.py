@@ -4,11 +4,14 @@
 Triggers add changes and settled commands, whoever writes them, and the intake
 adds reports. They only insert, so none of them waits for another. An event is
 deleted when it is handled, so the order of commits does not matter.
+
+A restore is such a reason too, because it brings back old reports.
 """
 from ..db.database import Database, Row
 from ..db.sqlite import Sqlite
-from ..model import Arrival
-from ..protocol.settings_document import COMMAND_KEY, FLEET, is_reply
+from ..model import Arrival, Message
+from ..protocol.settings_document import (COMMAND_KEY, FLEET, UNKNOWN_REPORT,
+                                          is_reply)
 from . import ids
 from .gateways import Known
 
@@ -76,7 +79,8 @@ def claim_reports(db: Database, known: Known, arrivals: list[Arrival]
         name = each.message.gateway
         if id(each) in new:
             (before if name in replied else after).append(
-                (db.storable(name), each.message.payload))
+                (db.storable(name), UNKNOWN_REPORT
+                 if _is_recovered(db, each.message) else each.message.payload))
         elif is_reply(each.message):
             replied.add(name)
     return before[::-1], after[::-1]
@@ -85,3 +89,35 @@ def claim_reports(db: Database, known: Known, arrivals: list[Arrival]
 def add_reports(db: Database, reports: list[Row]) -> None:
     """Queues one list of `claim_reports`."""
     db.insert("postbag_setting_event", "gateway, report", reports)
+
+
+def forget_reports(db: Database) -> None:
+    """After a restore, makes the workers ask each gateway what it holds. Call
+    this with the senders' lock.
+
+    The old commands go too, since a gateway would repeat its old reply."""
+    db.run("DELETE FROM postbag_command WHERE id IN"
+           " (SELECT command FROM postbag_setting_state)")
+    db.run("UPDATE postbag_setting_state SET report = ?, digest = '',"
+           " command = NULL, failure = NULL", UNKNOWN_REPORT)
+    db.run("UPDATE postbag_setting_event SET report = ?"
+           " WHERE report IS NOT NULL", UNKNOWN_REPORT)
+    db.run(f"{ADD} (NULL, NULL)")
+
+
+def unconfirmed(db: Database) -> dict[str, bool]:
+    """The gateways that have not said what they hold since `forget_reports`,
+    and whether their reply can come soon."""
+    return {name: bool(is_soon) for name, is_soon in db.run(
+        "SELECT name, online AND failure IS NULL FROM postbag_presence JOIN ("
+        " SELECT gateway, failure FROM postbag_setting_state WHERE report = ?"
+        " UNION SELECT gateway, NULL FROM postbag_setting_event"
+        " WHERE report = ?) AS unknown ON gateway = name",
+        UNKNOWN_REPORT, UNKNOWN_REPORT)}
+
+
+def _is_recovered(db: Database, report: Message) -> bool:
+    """A report that `recover` brings back can be older than a lost reply."""
+    return "replay" in report.attributes and bool(db.run(
+        "SELECT 1 FROM postbag_resend WHERE gateway = ? AND state <> 'done'",
+        db.storable(report.gateway)))
