@@ -44,7 +44,8 @@ class Silence(released.Case):
         rig.wait_for(lambda: len(outcomes()) == 3, "the outcomes")
         self.assertEqual(outcomes(), [
             ("answered", "the gateway reports: done"),
-            *2 * [("rejected", "the gateway reports: failed")]])
+            ("rejected", "the gateway reports: failed: its work had begun"),
+            ("rejected", "the gateway reports: failed")])
 
 
 class Origins(two_brokers.Case):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Tests that the starter doses at most once, and that its handler on the
-server gets one true result for each order. The broker and the back end are
-real. Each order has another amount, by which the motor's log identifies it."""
+"""Tests that the starter doses at most once, and that the server gets one
+true result and state for each order. The broker and the back end are real.
+Each order has another amount, by which the motor's log identifies it."""
 import json
 import subprocess
 import sys
@@ -30,6 +30,13 @@ STEPS = {"handler": ("done", WHOLE),
          "after-result": ("done", WHOLE),
          "before-report": ("done", WHOLE),
          "after-report": ("done", WHOLE)}
+STATES = {"done": "answered", "not started": "expired",
+          "interrupted": "unknown"}
+RESULTS = """CREATE VIEW result AS SELECT rowid AS number,
+    CAST(payload AS text) ->> 'command' AS command,
+    CAST(payload AS text) ->> 'litres' AS litres,
+    CAST(payload AS text) ->> 'result' AS result
+    FROM tank_message WHERE topic = 'gw/gw1/evt/dose'"""
 
 
 class Case(product.Case):
@@ -42,7 +49,7 @@ class Case(product.Case):
         self.server = rig.Database(f"{self.folder}/backend.db")
         self.addCleanup(self.server.connection.close)
         self.server.connection.executescript(
-            (SERVER / "tables.sql").read_text("utf-8"))
+            (SERVER / "tables.sql").read_text("utf-8") + RESULTS)
         self.keep(rig.Process(
             self.folder, "backend",
             [*BACKEND, "run", broker.uri("mqtt"), "--handler", "tank:handle"],
@@ -100,9 +107,14 @@ class Case(product.Case):
 
     def outcome(self, litres):
         (result, amount), = rig.wait_for(lambda: self.server.rows(
-            "SELECT result, litres FROM dose_outcome WHERE gateway = 'gw1'"
-            " AND command = ?", f"order {litres}"), f"result {litres}")
+            "SELECT result, litres FROM result WHERE command = ?",
+            f"order {litres}"), f"result {litres}")
         self.assertEqual(amount, litres)
+        # Some orders do not come from the back end.
+        self.assertIn(self.server.rows(
+            "SELECT state, detail FROM postbag_command WHERE id = ?",
+            f"order {litres}"),
+            ([], [(STATES[result], f"the action is {result}")]))
         return result, self.motor(litres)
 
     def check(self, litres, result, motor):
@@ -151,7 +163,7 @@ class Kills(Case):
         print({result: results.count(result) for result in set(results)})
         self.assertLessEqual(results.count("interrupted"), kills)
         self.check_end()
-        self.assertEqual(self.server.value("SELECT count(*) FROM dose_result"),
+        self.assertEqual(self.server.value("SELECT count(*) FROM result"),
                          self.sent)
 
     def test_motor_is_turned_off_even_if_the_start_fails(self):
@@ -177,12 +189,12 @@ class Kills(Case):
         self.check(litres, "done", WHOLE)
         self.check_end()
 
-    def test_dose_without_a_deadline_is_not_started(self):
+    def test_dose_without_a_deadline_is_rejected(self):
         self.connect()
         litres = self.order(ttl_s=None)
-        self.assertEqual([("not started",)], rig.wait_for(
-            lambda: self.server.rows("SELECT result FROM dose_outcome"),
-            "a result"))
+        rig.wait_for(lambda: self.server.rows(
+            "SELECT 1 FROM postbag_command WHERE state = 'rejected'"),
+            "the rejection")
         self.assertIn("--ttl", self.server.value(
             "SELECT detail FROM postbag_command WHERE name = 'dose'"))
         self.check_end()
@@ -258,11 +270,15 @@ class Corners(Case):
             self.publish(self.mqtt, "gw/gw1/cmd/dose", '{"litres":100}',
                          "-D", "publish", "user-property", "id", id_,
                          *DEADLINE)
+        self.publish(self.mqtt, "gw/gw1/cmd/dose", json.dumps(
+            {"specversion": "1.0", "id": "a\nb", "source": "s",
+             "data": {"litres": 100}}), *DEADLINE)
         self.check_end()
-        (first,), (second,), _ = self.server.rows(
-            "SELECT command FROM dose_result ORDER BY rowid")
+        (first,), (second,), (third,), _ = self.server.rows(
+            "SELECT command FROM result ORDER BY number")
         self.assertEqual(first, odd)
         self.assertRegex(second, "^[0-9A-F]{64}$")
+        self.assertEqual(third, "610A62")
 
     def test_idle_copy_does_not_deny_the_dose_of_another(self):
         self.connect()

@@ -129,7 +129,7 @@ static enum postbag_outcome on_command(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     (void)ctx;
-    /* This consumer gets a copy of the slow command, and must not answer it. */
+    /* This consumer gets a copy of the slow command, and need not answer it. */
     if (strcmp(cmd->name, LEAK_TEST) == 0)
         return POSTBAG_DONE;
     if (strcmp(cmd->name, "ping") == 0)

@@ -38,6 +38,9 @@ static void order_runs_once_and_is_deleted(void **state)
     assert_string_equal(last_message(w), RESULT("1", "5", "done"));
     assert_string_equal(
         query(w, "SELECT priority FROM outbox ORDER BY seq DESC"), "1");
+    assert_string_equal(
+        query(w, "SELECT headers FROM outbox ORDER BY seq DESC"),
+        "{\"causationid\":\"1\",\"commandresult\":\"done\"}");
     assert_string_equal(query(w, "SELECT count(*) FROM dose"), "0");
     assert_int_equal(run_orders(w), 0);
 }

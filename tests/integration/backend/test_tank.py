@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests the starter's handler for the server with repeated and odd
-messages."""
+"""Tests the starter's handler for the server, and that of 0.11.0."""
 import contextlib
 import json
 import runpy
@@ -28,16 +27,19 @@ def init(database):
         schema.create(db)
 
 
-def released_tables():
-    """Returns the last script that lacked the view."""
+def released():
+    """Returns the script and the handler of 0.11.0, which has a view."""
     with tempfile.TemporaryDirectory() as folder:
-        git_history.extract("0.10.0", folder, "boards/starter/server")
-        return Path(folder, "tables.sql").read_text("utf-8")
+        git_history.extract("0.11.0", folder, "boards/starter/server")
+        return (Path(folder, "tables.sql").read_text("utf-8"),
+                runpy.run_path(f"{folder}/tank.py")["handle"])
 
 
-def result(gateway="gw1", **changes):
-    return Message(gateway, f"gw/{gateway}/evt/dose", {}, json.dumps(
-        {"command": "a", "litres": 5, "result": "done", **changes}).encode())
+def result(command):
+    return Message("gw1", "gw/gw1/evt/dose",
+                   {"causationid": command, "commandresult": "done"},
+                   json.dumps({"command": command, "litres": 5,
+                               "result": "done"}).encode())
 
 
 class Sqlite(unittest.TestCase):
@@ -49,76 +51,21 @@ class Sqlite(unittest.TestCase):
         self.script = self.db.executescript
         self.script(TABLES)
 
-    def command(self, id_, state, gateway="gw1", name="dose"):
-        run(self.db, "INSERT INTO postbag_command(gateway, name, id, payload,"
-            " state) VALUES (?, ?, ?, ?, ?)", gateway, name, id_, b"", state)
-        self.db.commit()
-
-    def outcomes(self):
-        return self.db.execute("SELECT gateway, command, litres, result"
-                               " FROM dose_outcome ORDER BY 1, 2").fetchall()
-
-    def test_only_an_expired_or_rejected_dose_is_not_started(self):
-        for state in "waiting", "answered", "rejected", "expired", "unknown":
-            self.command(state, state)
-        self.command("other", "expired", name="valve")
-        self.assertEqual(self.outcomes(), [
-            ("gw1", "expired", None, "not started"),
-            ("gw1", "rejected", None, "not started")])
-
-    def test_result_wins_over_the_state_and_outlasts_the_command(self):
-        self.command("a", "rejected")  # an operator then requeued it
-        deliver(handle, self.db, result())
-        self.assertEqual(self.outcomes(), [("gw1", "a", 5, "done")])
-        self.db.execute("DELETE FROM postbag_command")
-        self.assertEqual(self.outcomes(), [("gw1", "a", 5, "done")])
-
-    def test_result_of_another_gateway_does_not_count(self):
-        self.command("a", "expired")
-        deliver(handle, self.db, result("gw2"))
-        self.assertEqual(self.outcomes(), [("gw1", "a", None, "not started"),
-                                           ("gw2", "a", 5, "done")])
-
-    def test_script_adds_the_view_to_older_tables_and_may_be_repeated(self):
-        self.script("DROP VIEW dose_outcome; DROP TABLE dose_result;"
-                    + released_tables())
-        self.db.commit()
-        deliver(handle, self.db, result())
+    def test_script_and_handler_of_0_11_0_still_work(self):
+        tables, old_handle = released()
+        self.script(tables)
         self.script(TABLES)
-        self.script(TABLES)
-        self.assertEqual(self.outcomes(), [("gw1", "a", 5, "done")])
+        for id_, state in zip("abc", ("answered", "expired", "unknown")):
+            run(self.db, "INSERT INTO postbag_command(gateway, name, id,"
+                " state) VALUES ('gw1', 'dose', ?, ?)", id_, state)
+        self.db.commit()
+        deliver(old_handle, self.db, result("a"))
+        self.assertEqual(
+            self.db.execute("SELECT command, litres, result FROM dose_outcome"
+                            " ORDER BY 1").fetchall(),
+            [("a", 5, "done"), ("b", None, "not started")])
 
-    def results(self):
-        return self.db.execute("SELECT gateway, command, litres, result"
-                               " FROM dose_result ORDER BY 1, 2").fetchall()
-
-    def test_repeat_is_stored_once_and_a_contradiction_is_an_error(self):
-        deliver(handle, self.db, result(), result())
-        for other in result(result="not started"), result(litres=6):
-            with self.assertRaisesRegex(ValueError, "another result"):
-                deliver(handle, self.db, other)
-        self.assertEqual(self.results(), [("gw1", "a", 5, "done")])
-
-    def test_gateway_writes_only_its_own_results(self):
-        odd = "'); DROP TABLE dose_result; -- ? %s"
-        forged = result("gw2", command=odd, result="interrupted")
-        forged.payload = forged.payload.replace(b"{", b'{"gateway":"gw1",')
-        deliver(handle, self.db, forged, result(command=odd))
-        self.assertEqual(self.results(), [("gw1", odd, 5, "done"),
-                                          ("gw2", odd, 5, "interrupted")])
-
-    def test_invalid_result_is_an_error(self):
-        for message in (
-                *(result(litres=x) for x in (0, -1, 5.5, "5", True, None)),
-                *(result(result=x) for x in ("begun", ["done"], None)),
-                *(result(command=x) for x in (1, None, {})),
-                *(Message("gw1", "gw/gw1/evt/dose", {}, x)
-                  for x in (b"", b"\xff", b"[]", b"{}", b"null"))):
-            with self.assertRaises(ValueError, msg=message):
-                deliver(handle, self.db, message)
-        self.assertEqual(self.results(), [])
-
-    def test_other_messages_are_kept_with_their_time(self):
+    def test_messages_are_kept_with_their_time(self):
         time = {"time": "2026-03-01T04:00:00Z"}
         deliver(handle, self.db, Message("gw1", "gw/gw1/x", time, b"\xff"),
                 Message("gw1", "gw/gw1/y/evt/dose", {}, b""))

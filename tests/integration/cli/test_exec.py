@@ -143,8 +143,8 @@ class Programs(ConsumerCase):
         rejected, failed = self.wait_for_replies(2)
         self.assertIn("status:rejected reason:no valve here",
                       rejected.properties)
-        self.assertIn("status:failed", failed.properties)
-        self.assertNotIn("reason", failed.properties)
+        self.assertIn("status:failed reason:its work had begun specversion",
+                      failed.properties)
         self.assertNotRegex(rejected.properties, "private|more")
 
     def test_only_a_programs_own_rejection_raises_no_problem(self):
@@ -192,7 +192,7 @@ class Programs(ConsumerCase):
     def test_sender_learns_that_a_command_or_its_output_is_too_large(self):
         self.start("reply_dead = 1\n", section("a", "yes"), section(
             "b", "head -c 70000 /dev/zero", "exec_max_output = 1M"))
-        cases = (("a", 0, "failed reason:the reply .* exec_max_output"),
+        cases = (("a", 0, "failed reason:.* begun; the reply .*exec_max_output"),
                  ("b", 0, "failed reason:done, but the reply .* max_payload"),
                  ("a", 410000, "rejected reason:payload .* max_payload"))
         for count, (name, size, answer) in enumerate(cases, 1):
@@ -324,7 +324,7 @@ class Lifecycle(ConsumerCase):
         self.wait_for_inbox("state, attempts", ("done", 1))
 
     def test_sender_learns_that_an_interrupted_program_may_have_run(self):
-        crashed = "reason:the process ended while the handler ran"
+        crashed = "had begun; the process ended while the handler ran"
         once = "reply_dead = 1\n" + section(
             "a", self.script("a", WAITS), "max_attempts = 1")
         self.start(once)
@@ -346,8 +346,8 @@ class Lifecycle(ConsumerCase):
         self.send("a", "1")
         self.send("b", "2")
         for reply in self.wait_for_replies(2):
-            self.assertIn("status:failed reason:the program was killed while"
-                          " it ran", reply.properties)
+            self.assertIn("status:failed reason:its work had begun; the"
+                          " program was killed while it ran", reply.properties)
 
     def test_program_does_not_outlive_a_killed_relay(self):
         pid = self.start_waiting()

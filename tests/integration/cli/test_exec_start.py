@@ -155,7 +155,8 @@ class CannotStart(ConsumerCase):
     def test_sender_learns_that_the_program_stayed_missing(self):
         self.start("reply_dead = 1\n", section("a", "/no/file"))
         self.send("a", "1")
-        self.assertIn("status:failed reason:the program cannot start: No such",
+        self.assertIn("status:failed reason:its work had begun;"
+                      " the program cannot start: No such",
                       self.wait_for_replies(1)[0].properties)
 
 

@@ -57,6 +57,9 @@ class Dosing:
         rows = self.db.rows(
             "SELECT payload ->> 'command', payload ->> 'result' FROM outbox"
             " WHERE topic = 'gw/gw1/evt/dose' AND priority = 1")
+        self.assertEqual(rows, self.db.rows(
+            "SELECT headers ->> 'causationid', headers ->> 'commandresult'"
+            " FROM outbox WHERE topic = 'gw/gw1/evt/dose'"))
         self.assertEqual((len(dict(rows)), len(rows)), (count, count))
         self.assertEqual(self.count("dose"), 0)
         return {int(command): result for command, result in rows}
@@ -97,6 +100,17 @@ class Dosing:
         self.assertEqual(self.results(1), {2: "done"})
         self.assertIn("--ttl", self.db.value(
             "SELECT error FROM inbox WHERE state = 'dead'"))
+
+    def test_id_that_no_header_can_hold_becomes_hex(self):
+        for litres, id_ in (1, "\x01"), (2, b"\x02"), (3, "1\x85"):
+            self.order(litres)
+            self.db.run("UPDATE inbox SET id = ? WHERE id = ?", id_,
+                        str(litres))
+        self.app()
+        rig.wait_for(lambda: self.count("outbox") == 3, "the results")
+        self.assertEqual(
+            self.db.rows("SELECT headers ->> 'causationid' FROM outbox"),
+            [("01",), ("02",), ("31c285",)])
 
     def test_second_copy_does_not_start(self):
         self.order(1)

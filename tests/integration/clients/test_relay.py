@@ -107,6 +107,11 @@ class WithRelay:
             self.assertEqual(
                 'check="inbox"' in self.postbag("metrics", self.db_path),
                 payload == "bad reply")
+        # A handler's changes are rolled back, so its work has never begun.
+        self.assertEqual(
+            [(reply.property("status"), "reason" in reply.properties)
+             for reply in self.replies.messages()],
+            [("rejected", False), ("failed", False)])
 
     def test_client_reports_a_consumer_name_unknown_to_the_relay(self):
         self.relay(self.server)
