@@ -5,12 +5,16 @@ command: first while they are away, and then while they deliver readings and
 answer the withdrawals. The gateways are stand-ins. A second worker, whose
 fleet has no such command, stores the same readings in alternate rounds.
 
+The commands are either lost on their way, or held after a break. The stand-ins
+ask for no receipts, so all their doubts stay open.
+
 Run this with a Python that has paho-mqtt 2 and psycopg. A missed target is
 only printed.
 Exit code 1: a reading is not stored, or a command does not become expired.
 """
 import argparse
 import contextlib
+import itertools
 import json
 import socket
 import threading
@@ -26,6 +30,7 @@ from mqttwire import packet, text
 # A paused worker's timers run on, so each round begins with periodic work. A
 # round must therefore outlast the worker's longest rest, which is 5 s.
 GATEWAYS, ROUND, TARGET = backend.SOURCES, 100_000, 0.8
+CAUSES = "loss", "break"
 MARK = "aaaaaa-1000000000-0"
 FLEET = (f"{crowd.COUNT} INSERT INTO postbag_gateway(name, mqtt5, health,"
          f" offline_ms) SELECT {crowd.NAME}, true, '{{{{}}}}', 1 FROM each")
@@ -34,6 +39,11 @@ UNKNOWN = (
     " SELECT name, name, 'dose', 'unknown', 1 FROM postbag_gateway",
     "INSERT INTO postbag_withdrawal SELECT gateway, id, name,"
     f" '{MARK}', true FROM postbag_command")
+REPORT = json.dumps({"inbox": MARK, "unconfirmed": 0, "rest": "x" * 300})
+HELD = ("INSERT INTO postbag_command(id, gateway, name, expires_ms)"
+        " SELECT name, name, 'dose', {now} + 2000 FROM postbag_gateway",
+        "INSERT INTO postbag_kept_reply(gateway, id, state)"
+        " SELECT name, 'old ' || name, 'answered' FROM postbag_gateway")
 
 
 class StandIns:
@@ -105,10 +115,27 @@ def count(site, source):
     return site.db.peek(f"SELECT count(*) FROM {source}")[0]
 
 
-def measure(stack, database, rounds):
+def cause_break(site):
+    """Each gateway's command is inserted after the worker has noticed it."""
+    with site.db.transaction():
+        site.db.run("UPDATE postbag_gateway SET health = ?", REPORT)
+        site.db.run("INSERT INTO postbag_inbox_mark SELECT name, ?"
+                    " FROM postbag_gateway", MARK)
+        site.db.run("DELETE FROM postbag_seal")
+    site.worker.resume()
+    rig.wait_for(lambda: count(site, "postbag_doubt"), "the alarm", 120, 0.2)
+    with site.db.transaction():
+        for statement in HELD:
+            site.db.run(statement)
+    site.worker.pause()
+
+
+def measure(stack, database, rounds, has_break):
     """Yields each phase's name, and its ratio of the rates."""
     plain = open_site(stack, database, ())
-    asking = open_site(stack, database, UNKNOWN)
+    asking = open_site(stack, database, () if has_break else UNKNOWN)
+    if has_break:
+        cause_break(asking)
     stand_ins, traffic = StandIns(stack, asking.broker.port), backend.Traffic()
     fleet = [f"gw-{100001 + n}" for n in range(GATEWAYS)]
     others = [f"other-{n % 1000}" for n in range(GATEWAYS)]
@@ -122,7 +149,7 @@ def measure(stack, database, rounds):
         yield f"{phase}, {expired} expired", seconds[0] / seconds[1]
         if phase == "away":
             asking.worker.resume()
-            rig.wait_for(lambda: not count(asking, "postbag_withdrawal"),
+            rig.wait_for(lambda: count(asking, "postbag_request") == GATEWAYS,
                          "all requests are queued", 600, interval=1)
             asking.worker.pause()
     asking.worker.resume()
@@ -137,13 +164,17 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=backend.DATABASES)
     parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--cause", choices=CAUSES)
     args = parser.parse_args()
-    for database in [args.only] if args.only else backend.DATABASES:
+    for database, cause in itertools.product(
+            [args.only] if args.only else backend.DATABASES,
+            [args.cause] if args.cause else CAUSES):
         with contextlib.ExitStack() as stack:
-            for phase, ratio in measure(stack, database, args.rounds):
-                print(f"{database}, {phase}: {ratio:.2f} of the rate, at least"
-                      f" {TARGET}: {'met' if ratio >= TARGET else 'MISSED'}",
-                      flush=True)
+            for phase, ratio in measure(stack, database, args.rounds,
+                                        cause == "break"):
+                print(f"{database}, {cause}, {phase}: {ratio:.2f} of the rate,"
+                      f" at least {TARGET}:"
+                      f" {'met' if ratio >= TARGET else 'MISSED'}", flush=True)
 
 
 if __name__ == "__main__":
