@@ -48,7 +48,15 @@ FLEETS = {
     "also --max-silence": [
         "INSERT INTO postbag_consumer(name) VALUES ('default')",
         "INSERT INTO postbag_silence VALUES ('default', 7200000)",
-        "UPDATE postbag_gateway SET message_ms = {now}"]}
+        "UPDATE postbag_gateway SET message_ms = {now}"],
+    "also a broadcast, and 500 new boards": [
+        "INSERT INTO postbag_doubt(gateway, replaced_ms) SELECT name, CASE"
+        " WHEN number <= 500 THEN {now} + 60000 ELSE 0 END"
+        " FROM postbag_gateway",
+        "INSERT INTO postbag_command(gateway, name)"
+        " SELECT name, 'reboot' FROM postbag_gateway"],
+    "all boards were new a day ago": [
+        "UPDATE postbag_doubt SET replaced_ms = {now} - 86400000"]}
 
 
 def fill(place, warning):

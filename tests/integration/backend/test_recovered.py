@@ -172,6 +172,35 @@ class Sqlite(Case):
         code, found = recover()
         self.assertEqual((code, found["state"]), (0, "done"))
 
+    def test_replacement_is_not_ok_while_older_commands_are_open(self):
+        """No consumer takes `wash`, so it gets no reply."""
+        self.run_worker()
+        names = "sent", "unsent", "forgotten", "idle"
+        self.send(1, *(Board(self, name) for name in names))
+        self.wait_rows("postbag_inbox_mark WHERE mark <> ''", len(names))
+        self.verb("send", "sent", "wash")
+        self.wait_rows("postbag_command WHERE sends > 0")
+        for board in self.boards:
+            board.relay.end()
+        self.wait_rows("postbag_presence WHERE online", 0)
+        self.verb("forget", "forgotten")
+        for name in "unsent", "forgotten":
+            self.verb("send", name, "wash", "--id", name)
+        self.send(1, *(Board(self, name) for name in names))
+        self.verb("send", "idle", "wash")
+        self.wait_rows("postbag_presence WHERE online", len(names))
+        self.wait_rows("postbag_command WHERE sends > 0", len(names))
+
+        expected = {"sent": ["unknown_commands"], "unsent": ["replaced"],
+                    "forgotten": [], "idle": []}
+        self.assertEqual(self.status(), expected)
+        self.assertCountEqual(
+            self.sql("SELECT gateway, severity, problems FROM postbag_status"),
+            [(name, len(each), "".join(each))
+             for name, each in expected.items()])
+        self.verb("cancel", "unsent", "--all", "--delete")
+        self.assertEqual(self.status()["unsent"], [])
+
 
 class Postgresql(Sqlite):
     def setUp(self):

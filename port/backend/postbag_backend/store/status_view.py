@@ -5,10 +5,23 @@ import logging
 
 from ..db.database import Database
 from ..db.sqlite import Sqlite
+from .doubts import IS_OWN
 from .losses import SEVERITIES
 
-# Losses and silence share a join, since each join slows down a healthy fleet.
-# `loss` is 0 for silence alone. `is_on` saves a scan without --max-silence.
+# A new board has reported, and a command from the time of the old one waits.
+# `forget` ends that time, because the gateway then has a new first contact.
+# CROSS JOIN makes SQLite begin with the few replaced gateways.
+REPLACED = f"""
+SELECT gateway FROM (SELECT gateway AS name, replaced_ms
+  FROM postbag_doubt WHERE replaced_ms > 0) AS d
+CROSS JOIN postbag_command WHERE gateway = d.name
+  AND state = 'waiting' AND created_ms <= replaced_ms AND {IS_OWN}
+  AND NOT EXISTS (SELECT 1 FROM postbag_gateway AS g
+    JOIN postbag_first_contact AS f ON f.gateway = g.number
+    WHERE g.name = d.name AND first_ms > created_ms)"""
+NONE_REPLACED = "SELECT CAST(NULL AS text) AS gateway WHERE false"
+# The rare problems share a join, since each join slows down a healthy fleet.
+# `loss` is 0 for the others. `is_on` saves a scan without --max-silence.
 GATEWAYS = f"""
 SELECT j.gateway, CASE WHEN differs_ms IS NULL AND loss IS NULL THEN severity
     WHEN loss = 2 OR severity = 2 THEN 2 ELSE 1 END AS severity,
@@ -17,17 +30,21 @@ SELECT j.gateway, CASE WHEN differs_ms IS NULL AND loss IS NULL THEN severity
     ELSE ltrim(problems ||
       CASE WHEN loss = 1 THEN ' may_lack' ELSE '' END ||
       CASE WHEN differs_ms IS NULL THEN '' ELSE ' settings_differ' END ||
-      CASE WHEN silent = 1 THEN ' no_messages' ELSE '' END) END AS problems,
+      CASE WHEN silent = 1 THEN ' no_messages' ELSE '' END ||
+      CASE WHEN replaced = 1 THEN ' replaced' ELSE '' END) END AS problems,
   health, differs_ms AS settings_differ_ms
 FROM postbag_judged AS j
 LEFT JOIN postbag_setting_state AS s
   ON s.gateway = j.gateway AND differs_ms IS NOT NULL
 LEFT JOIN (
-  SELECT gateway, max(severity) AS loss, max(silent) AS silent FROM (
-    SELECT gateway, severity, 0 AS silent FROM ({SEVERITIES}) AS losses
-    UNION ALL SELECT gateway, 0, 1
+  SELECT gateway, max(severity) AS loss, max(silent) AS silent,
+    max(replaced) AS replaced FROM (
+    SELECT gateway, severity, 0 AS silent, 0 AS replaced
+    FROM ({SEVERITIES}) AS losses
+    UNION ALL SELECT gateway, 0, 1, 0
     FROM (SELECT 1 FROM postbag_silence LIMIT 1) AS is_on
-    CROSS JOIN postbag_activity WHERE no_messages) AS found
+    CROSS JOIN postbag_activity WHERE no_messages
+    UNION ALL SELECT gateway, 0, 0, 1 FROM ({REPLACED}) AS boards) AS found
   GROUP BY gateway) AS more ON more.gateway = j.gateway"""
 # Neither view reads the other, so each can be replaced alone.
 VIEWS = ("postbag_status", "postbag_fleet")
@@ -36,13 +53,22 @@ VIEW = f"""SELECT gateway, severity, online, contact_ms, backlog,
 FROM ({GATEWAYS}) AS gateways
 ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
   waiting_commands DESC, coalesce(contact_ms, 0), gateway"""
-NEWEST_PROBLEM = "no_messages"  # A view that lacks it is outdated.
+NEWEST_PROBLEM = "replaced"  # A view that lacks it is outdated.
 POSTGRESQL = """
 SELECT pg_get_viewdef(oid), reloptions IS NULL
   AND relnamespace = to_regnamespace(quote_ident(current_schema()))
 FROM pg_class WHERE oid = to_regclass(?)"""
 OUTDATED = "the view %s omits some problems"
 log = logging.getLogger(__name__)
+
+
+def gateways(db: Database) -> str:
+    """Inside a transaction, returns GATEWAYS. It omits `replaced` for a role
+    that may not read the commands, and before the tables are upgraded."""
+    with db.attempt():
+        db.run(f"{REPLACED} LIMIT 0")
+        return GATEWAYS
+    return GATEWAYS.replace(REPLACED, NONE_REPLACED)
 
 
 def update(db: Database) -> None:

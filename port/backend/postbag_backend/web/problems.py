@@ -28,6 +28,10 @@ PROBLEMS = {
         " later if it has no deadline, or if the gateway's clock is wrong."
         " `postbag-backend cancel NAME ID --delete` clears this warning."
         " Deleting a command does not stop it."),
+    "replaced": (
+        "It has a new board or database, but commands for the old one wait.",
+        "The new board will run them. See `postbag-backend commands NAME"
+        " --state waiting`, and cancel those that it must not run."),
     "no_messages": (
         "Its relay has been in contact, but no message has come for too long.",
         "If it has no backlog, check that its application runs. Otherwise"

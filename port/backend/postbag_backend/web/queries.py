@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Reads a gateway's rows, in bounded numbers and without payloads."""
 from ..db.database import Database
+from ..store import status_view
 from ..store.overview import COLUMNS, JOIN_SETTINGS, REPORTED, SETTINGS, Record
-from ..store.status_view import GATEWAYS
 
 ROWS = 50
 # No index finds a gateway's settled commands, so only the newest are searched.
@@ -22,8 +22,8 @@ def gateway(db: Database, name: str) -> list[Record]:
     """The gateway's record, in a list that is empty if it is unknown."""
     return _select(db, (*COLUMNS, *SETTINGS, "health", "reported_ms"),
                    f"(SELECT *, {REPORTED} AS reported_ms"
-                   f" FROM ({GATEWAYS}) AS matching {JOIN_SETTINGS}"
-                   " WHERE gateway = ?) AS found", name)
+                   f" FROM ({status_view.gateways(db)}) AS matching"
+                   f" {JOIN_SETTINGS} WHERE gateway = ?) AS found", name)
 
 
 def has_reported_settings(db: Database, name: str) -> bool:
