@@ -7,6 +7,7 @@
  *   What happened to the command        state  error
  *   its attempt has left no result      due    INBOX_CRASHED
  *   nor has the attempt before it       due    INBOX_CRASHED_AGAIN
+ *   no attempt could start its program  due    INBOX_UNSTARTED...
  *   a column had an impossible value    dead   INBOX_DAMAGED...
  *   its Message Expiry passed           dead   INBOX_EXPIRED...
  *   it arrived without a usable id      dead   INBOX_NO_ID...
@@ -37,6 +38,8 @@ static inline const char *inbox_error_shown(const char *error)
                ? "its attempt is still running, or was interrupted"
                : error;
 }
+
+#define INBOX_UNSTARTED "no attempt has started: "
 
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"

@@ -156,6 +156,8 @@ struct inbox_row {
     int64_t crashes;
     /* The current attempt has had an effect outside the database. */
     int has_acted;
+    /* There were earlier attempts, and none of them could start its program. */
+    int is_unstarted;
     /* How long the command had left to live when it was received; 0 for no
      * limit. */
     int64_t expires_ms;

@@ -155,9 +155,26 @@ class CannotStart(ConsumerCase):
     def test_sender_learns_that_the_program_stayed_missing(self):
         self.start("reply_dead = 1\n", section("a", "/no/file"))
         self.send("a", "1")
-        self.assertIn("status:failed reason:its work had begun;"
-                      " the program cannot start: No such",
+        self.assertIn("status:failed reason:the program cannot start: No such",
                       self.wait_for_replies(1)[0].properties)
+
+    def test_command_that_expires_without_a_start_has_not_begun(self):
+        self.start("reply_dead = 1\n", section("a", "/no/file", MANY_ATTEMPTS))
+        self.send("a", "1", b"", "-D", "publish", "message-expiry-interval",
+                  "2")
+        reply = self.wait_for_replies(1)[0].properties
+        self.assertIn("status:expired", reply)
+        self.assertNotIn("begun", reply)
+
+    def test_failed_starts_do_not_hide_an_earlier_run(self):
+        self.start("reply_dead = 1\n",
+                   section("a", self.script("a", "rm a; exit 1"),
+                           "max_attempts = 4"),
+                   section("b", self.script("b", "chmod -x b; exit 1")))
+        for count, name in enumerate("ab", 1):
+            self.send(name, name)
+            self.assertIn("its work had begun; the program cannot start",
+                          self.wait_for_replies(count)[-1].properties)
 
 
 if __name__ == "__main__":
