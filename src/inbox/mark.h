@@ -27,7 +27,12 @@
 /* A run counts only while the schema is unchanged. */
 #define MARK_SCHEMA "(SELECT schema_version FROM pragma_schema_version)"
 
-enum { MARK_SIZE = 40 };
+enum {
+    MARK_STREAM_LEN = 6, /* two hex digits for each of three bytes */
+    MARK_RUN_LEN = 12,   /* ten hex digits between the hyphens */
+    MARK_ARRIVAL_OFFSET = MARK_STREAM_LEN + MARK_RUN_LEN,
+    MARK_SIZE = 40
+};
 
 /* Set the first three fields, all borrowed, and retry_us.  Zero the rest. */
 struct inbox_run {

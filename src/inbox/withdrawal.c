@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/topicfilter.h"
+#include "inbox/consumer_store.h"
 #include "inbox/identity/identity.h"
 #include "inbox/inbox_errors.h"
 #include "inbox/mark.h"
@@ -17,6 +18,7 @@ enum { MOST_ARRIVALS = 10000 };
 /* The column `error` would prove nothing, since a handler can set it.  Release 0.11.0
  * has stored such a row for each consumer too. */
 #define IS_WITHDRAWN "(content_hash IS zeroblob(32))"
+#define IS_OTHER_DEST "m.key <> '" META_CONSUMERS "' || ?3"
 
 /* The moment that a mark names. */
 struct since {
@@ -48,11 +50,11 @@ static int check_mark(
         return WITHDRAWAL_CHANGED;
     /* clang-format off */
     return require(SQL_FIND(db,
-        "SELECT epoch, CAST(substr(" GIVEN("mark") ", 19) AS INTEGER)"
+        "SELECT epoch, CAST(substr(" GIVEN("mark") ", ?3 + 1) AS INTEGER)"
         " FROM main.inbox_run WHERE dest = ?2 AND schema_version = " MARK_SCHEMA
-        " AND substr(" GIVEN("mark") ", 1, 18) = " MARK_STREAM " || " MARK_RUN,
-        SQL_TEXT(w->json), SQL_TEXT(w->dest), SQL_TO(&out->epoch),
-        SQL_TO(&out->arrival)), WITHDRAWAL_CHANGED);
+        " AND substr(" GIVEN("mark") ", 1, ?3) = " MARK_STREAM " || " MARK_RUN,
+        SQL_TEXT(w->json), SQL_TEXT(w->dest), SQL_INT(MARK_ARRIVAL_OFFSET),
+        SQL_TO(&out->epoch), SQL_TO(&out->arrival)), WITHDRAWAL_CHANGED);
     /* clang-format on */
 }
 
@@ -117,6 +119,26 @@ static int check_ids(struct db *db, const struct withdrawal *w,
     /* clang-format on */
 }
 
+/* The relay of another destination stores its commands in the same inbox, under rules
+ * that no run of ours records.  A destination's entry in outbox_meta appears with its
+ * first consumer, and is never deleted. */
+static int check_other_relays(
+    struct db *db, const struct withdrawal *w, const struct since *since)
+{
+    /* clang-format off */
+    return require(SQL_FIND(db,
+        "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM main.outbox_meta m"
+        "  WHERE m.key > '" META_CONSUMERS "' AND m.key < '" META_CONSUMERS_END "'"
+        "  AND " IS_OTHER_DEST ")"
+        " OR NOT EXISTS (SELECT 1 FROM main.inbox WHERE arrival > ?4"
+        "  AND consumer <> '" REQUEST_CONSUMER "' AND (topic = " GIVEN("topic")
+        "  OR source = ?2 AND consumer IN"
+        "   (SELECT j.key" CONSUMER_KINDS " AND " IS_OTHER_DEST ")))",
+        SQL_TEXT(w->json), SQL_TEXT(w->source), SQL_TEXT(w->dest),
+        SQL_INT(since->arrival)), WITHDRAWAL_UNCERTAIN);
+    /* clang-format on */
+}
+
 /* Adds the row that the receiver looks for.  The row is done, so it raises no warning
  * and cannot be requeued. */
 static int add_row(struct db *db, const struct withdrawal *w)
@@ -152,6 +174,8 @@ int postbag__withdraw(struct db *db, const struct withdrawal *w)
         verdict = check_consumers(db, w, &since, &runs);
     if (verdict == WITHDRAWAL_DONE)
         verdict = check_ids(db, w, &since, runs);
+    if (verdict == WITHDRAWAL_DONE)
+        verdict = check_other_relays(db, w, &since);
     if (verdict == WITHDRAWAL_DONE)
         return postbag__db_end(db, add_row(db, w));
     postbag__rollback(db);

@@ -26,6 +26,8 @@
  *    later row on its topic has another source, as after a loss of its properties.
  *    If the lease's epochs show a relay that recorded no run, as on a full
  *    disk, step 3 is unproven.  There must then be no later row on the topic.
+ *    The same holds if another destination's relay has ever had a consumer.  Its
+ *    broker may also rename topics, so its consumers have no later row of the source.
  * 5. It cannot run later.  One synced transaction makes these tests and stores the
  *    id as withdrawn.  The receiver refuses that id for every consumer.
  *

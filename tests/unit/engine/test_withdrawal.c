@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the proof that a command has never arrived.  The transport and the clock are
- * mocks.  No handler replies, so the witness file notices none of the restores. */
+ * mocks.  No handler replies, so none of the restores changes the stream. */
 #include "command_fixture.h"
 
 #include <signal.h>
@@ -112,23 +112,30 @@ static void arrive(struct engine_fixture *d, const char *id)
     arrive_from(d, "server", id);
 }
 
-static const char *request(
-    struct engine_fixture *d, const char *topic, const char *json)
+static struct postbag_admin *open_admin(struct engine_fixture *d)
 {
-    static char reply[POSTBAG_ANSWER_SIZE];
     const struct postbag_admin_config config = {.struct_size = sizeof(config),
         .db_path = d->t.path,
         .port = &d->sim.port,
         .writable = 1};
+    struct postbag_admin *a;
+
+    assert_ok(postbag_admin_open(&a, &config, NULL));
+    return a;
+}
+
+static const char *request(
+    struct engine_fixture *d, const char *topic, const char *json)
+{
+    static char reply[POSTBAG_ANSWER_SIZE];
     const struct postbag_command command = {.struct_size = sizeof(command),
         .consumer = "postbag",
         .source = "server",
         .topic = topic,
         .payload = json,
         .payload_len = strlen(json)};
-    struct postbag_admin *a;
+    struct postbag_admin *a = open_admin(d);
 
-    assert_ok(postbag_admin_open(&a, &config, NULL));
     assert_ok(postbag_admin_answer(a, NULL, &command, reply));
     postbag_admin_close(a);
     return reply;
@@ -496,6 +503,87 @@ CASE(test_unrecorded_run_leaves_a_doubt_only_with_a_row_on_the_topic)
     d->c.identity = NULL;
     start(d);
     assert_refused(d, UNKNOWN("identity"));
+}
+
+/* ---- a second relay ---- */
+
+/* Runs the relay of a second destination in place of the first.  It stores the command
+ * "x" on `topic`, and takes the id from the payload. */
+static void run_second(
+    struct engine_fixture *d, const char *consumer, const char *topic)
+{
+    const struct postbag_property properties[] = {
+        {"id", "x"}, {"source", "server"}};
+
+    d->c.dest = "second";
+    d->c.identity = "json:$.order";
+    start_as(d, consumer, topic, 0);
+    assert_ok(deliver_frame(d, &(struct postbag_frame){.topic = topic,
+                                   .payload = "{\"order\":7}",
+                                   .payload_len = 11,
+                                   .properties = properties,
+                                   .property_count = 2}));
+    assert_string_equal(inbox(d, "id"), "7");
+    d->c.dest = d->c.identity = NULL;
+    start(d);
+}
+
+static void start_with_second_destination(struct engine_fixture *d)
+{
+    start(d);
+    struct postbag_admin *a = open_admin(d);
+    assert_ok(postbag_admin_dest_add(a, "second", 0));
+    postbag_admin_close(a);
+    start_and_mark(d);
+}
+
+CASE(test_command_that_another_relay_stored_under_another_id_leaves_a_doubt)
+{
+    start_with_second_destination(d);
+    run_second(d, "a", "cmd/a");
+    assert_refused(d, UNKNOWN("identity"));
+}
+
+CASE(test_command_that_another_relay_got_on_another_topic_leaves_a_doubt)
+{
+    start_with_second_destination(d);
+    run_second(d, "b", "site/cmd/a");
+    assert_refused(d, UNKNOWN("identity"));
+}
+
+CASE(test_doubt_outlasts_the_other_relays_consumer_and_destination)
+{
+    start_with_second_destination(d);
+    run_second(d, "b", "cmd/a");
+    d->c.dest = "second";
+    start_as(d, "renamed", "other", 0);
+    d->c.dest = NULL;
+    start(d);
+    assert_refused(d, UNKNOWN("identity"));
+    struct postbag_admin *a = open_admin(d);
+    assert_ok(postbag_admin_dest_remove(a, "second"));
+    postbag_admin_close(a);
+    assert_refused(d, UNKNOWN("identity"));
+}
+
+CASE(test_destination_without_consumers_leaves_no_doubt)
+{
+    start_with_second_destination(d);
+    arrive(d, "other");
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_other_relay_leaves_no_doubt_about_later_commands_and_obeys)
+{
+    start_with_second_destination(d);
+    run_second(d, "b", "cmd/a");
+    note_mark();
+    assert_string_equal(withdraw(d, "y"), WITHDRAWN);
+    d->c.dest = "second";
+    d->c.identity = "json:$.order";
+    start_as(d, "c", "cmd/#", 0);
+    arrive(d, "y");
+    assert_int_equal(d->handled, 0);
 }
 
 /* ---- the cost ---- */
