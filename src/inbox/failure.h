@@ -6,6 +6,7 @@
  *
  * - If an attempt may have had an effect, the reason begins with FAILURE_HAS_BEGUN.  A
  *   header would not do, because a repeated reply has only the status and the reason.
+ *   A restore may have erased such an attempt (schema/restored.h).
  * - Otherwise the reply is withheld if another consumer is to answer for the command.
  *   That is one with an outside effect, such as a program, which has its own copy.  If
  *   the failed consumer has an outside effect too, it yields only while the other one

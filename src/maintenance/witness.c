@@ -8,29 +8,36 @@
 
 #include "base/error.h"
 #include "base/hex.h"
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/side_file.h"
 #include "schema/meta_keys.h"
+#include "schema/restored.h"
 
 static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
 /* ---- the witness file's format ---- */
 
-/* Formats the text of <db>-witness.  That file is written without a sync, so a
- * final line "end" lets a reader check that it is complete. */
+/* Formats the text of <db>-witness.  That file is written without a sync, so the
+ * line "end" lets a reader check that it is complete.  The progress comes after
+ * that line, where release 0.11.0 ignores it. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
 {
     char stream[33];
     char machine[33];
+    char progress[32] = "";
 
+    if (n->progress != 0)
+        (void)snprintf(progress, sizeof(progress), "progress=%016" PRIx64 "\n",
+            (uint64_t)n->progress);
     (void)postbag__hex_encode(stream, n->stream, sizeof(n->stream));
     (void)postbag__hex_encode(machine, n->machine, sizeof(n->machine));
     return (size_t)snprintf(out, WITNESS_NOTE_BYTES,
         "stream=%s\nmachine=%s\nfile=%016" PRIx64 "\npath=%016" PRIx64
-        "\nnewest=%016" PRIx64 "\nend\n",
-        stream, machine, n->file, n->path, (uint64_t)n->newest);
+        "\nnewest=%016" PRIx64 "\nend\n%s",
+        stream, machine, n->file, n->path, (uint64_t)n->newest, progress);
 }
 
 /* Read `prefix` and then `count` bytes in hex.  Returns 0 on a mismatch. */
@@ -61,6 +68,7 @@ static int take_number(const char **at, const char *prefix, uint64_t *out)
 int postbag__witness_parse(const char *text, struct witness_note *out)
 {
     uint64_t newest = 0;
+    uint64_t progress = 0;
     int is_whole;
 
     memset(out, 0, sizeof(*out));
@@ -71,6 +79,8 @@ int postbag__witness_parse(const char *text, struct witness_note *out)
                take_number(&text, "\nnewest=", &newest) &&
                strncmp(text, "\nend\n", 5) == 0;
     out->newest = (int64_t)newest;
+    if (is_whole && take_number(&text, "\nend\nprogress=", &progress))
+        out->progress = (int64_t)progress;
     return is_whole ? POSTBAG_OK : POSTBAG_EINVAL;
 }
 
@@ -95,8 +105,8 @@ static int is_other_file(uint64_t a, uint64_t b)
  *
  * These two changes do not count as a copy:
  * - A new file id at the same path, with no rows lost.  This happens if the
- *   database is dumped and reloaded, or if its file system has no stable file
- *   ids.
+ *   database is dumped while no relay runs and then reloaded, or if its file
+ *   system has no stable file ids.
  * - A new path with the same file id.  This happens if the file is renamed. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
@@ -117,7 +127,8 @@ enum witness_verdict postbag__witness_judge(const struct witness_note *current,
         return WITNESS_OLDER;
     if (current->path != note->path && is_other_file(current->file, note->file))
         return WITNESS_COPY;
-    return WITNESS_SAME;
+    return record->file == (uint64_t)FILE_OF_A_COPY ? WITNESS_COPY
+                                                    : WITNESS_SAME;
 }
 
 /* ---- the current state ---- */
@@ -162,6 +173,31 @@ static int read_current(struct file_witness *w)
      * lost, so that the relay can start and rebuild the log. */
     w->current.newest = INT64_MAX;
     return POSTBAG_OK;
+}
+
+/* Reads the inbox's progress into w->progress.  If that has gone back, the commands are
+ * noted as restored.
+ *
+ * The low bits count the commands that have ended.  Only a requeue lowers that count,
+ * and it raises the high bits. */
+static int check_progress(struct file_witness *w)
+{
+    int64_t progress = 0;
+    int found = SQL_FIND(w->db,
+        "SELECT (ifnull((SELECT value FROM outbox_meta"
+        "  WHERE key = '" META_INBOX_REPAIRS "'), 0) << 36)"
+        " + ifnull((SELECT max(arrival) FROM inbox), 0) - open_rows"
+        " FROM inbox_sum",
+        SQL_TO(&progress));
+
+    /* A damaged inbox must not keep the relay from sending. */
+    if (found != 1)
+        return found == POSTBAG_ECORRUPT ? POSTBAG_OK : found;
+    int err =
+        progress < w->progress ? postbag__restored_note(w->db) : POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        w->progress = progress;
+    return err;
 }
 
 /* ---- what the database and the witness file have recorded ---- */
@@ -299,8 +335,15 @@ static int compare(struct file_witness *w)
     if (err == POSTBAG_OK) {
         int is_stale = judge_database(w, note, &verdict);
 
-        err = is_stale == 1 ? update_record(w, note, &verdict) : is_stale;
+        /* The update erases the evidence, so the commands must be noted first. */
+        if (verdict > WITNESS_NEW)
+            err = postbag__restored_note(w->db);
+        if (err == POSTBAG_OK)
+            err = is_stale == 1 ? update_record(w, note, &verdict) : is_stale;
     }
+    w->progress = note != NULL ? note->progress : 0;
+    if (err == POSTBAG_OK)
+        err = check_progress(w);
     if (verdict > WITNESS_NEW)
         log_new_stream(w, verdict);
     w->has_lost_rows = has_lost_rows(verdict);
@@ -366,6 +409,19 @@ static int write_note(struct file_witness *w, const char **reason_out)
     return err;
 }
 
+/* Checks the progress after a commit.  A step with new messages is spared that query,
+ * since their loss would reveal a restore too.  After a failure, the next step tries
+ * again. */
+static void watch_progress(struct file_witness *w, int64_t newest, int force)
+{
+    unsigned version = postbag__db_data_version(w->db);
+    int is_due = version != w->stepped_version && newest <= w->stepped_newest;
+
+    w->stepped_newest = newest;
+    if ((is_due || force) && check_progress(w) == POSTBAG_OK)
+        w->stepped_version = version;
+}
+
 void postbag__witness_step(
     struct file_witness *w, int64_t now_us, int64_t newest, int force)
 {
@@ -376,10 +432,14 @@ void postbag__witness_step(
        is damaged. */
     if (newest < w->noted)
         newest = w->noted;
-    if (w->path == NULL || newest <= w->current.newest ||
+    if (w->path == NULL)
+        return;
+    watch_progress(w, newest, force);
+    if ((newest <= w->current.newest && w->progress == w->current.progress) ||
         (now_us < w->next_us && !force))
         return;
-    w->current.newest = newest;
+    w->current.newest = greater(newest, w->current.newest);
+    w->current.progress = w->progress;
     w->next_us = now_us + every_us;
     err = write_note(w, &reason);
     if (err != POSTBAG_OK && !w->is_failure_logged)
@@ -397,7 +457,9 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
 
     if (err == POSTBAG_OK && is_older) {
         w->noted = 0;
-        err = postbag__begin(w->db, DB_FULL);
+        err = postbag__restored_note(w->db);
+        if (err == POSTBAG_OK)
+            err = postbag__begin(w->db, DB_FULL);
         if (err == POSTBAG_OK)
             err = postbag__db_end(w->db, write_record(w, 1));
         if (err == POSTBAG_OK)

@@ -14,6 +14,10 @@
  *   recorded ones.  A new file id at the same path does not count as a copy,
  *   because some file systems renumber inodes at each mount.
  *
+ * The commands of such a database are noted as restored (schema/restored.h).  A command
+ * can run without putting a message, so the inbox's progress is compared too.  If only
+ * that has gone back, no seq is used twice, and the stream id stays.
+ *
  * Runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_WITNESS_H
@@ -38,6 +42,8 @@ struct witness_note {
     /* The newest seq that was known to be on disk.  If the database's newest seq is
      * lower, rows have been lost. */
     int64_t newest;
+    /* A number that rises whenever a command ends, or 0 if it is unknown. */
+    int64_t progress;
 };
 
 enum witness_verdict {
@@ -67,6 +73,10 @@ struct file_witness {
     /* Set if the check at opening found that the database had lost rows.  It is
      * cleared when that loss is reported. */
     int has_lost_rows;
+    /* The inbox's progress at the last reading, and the newest seq and the data version
+     * at the last step. */
+    int64_t progress, stepped_newest;
+    unsigned stepped_version;
 };
 
 /* Checks whether the database was restored or copied, and gives it a new stream
@@ -86,7 +96,7 @@ void postbag__witness_close(struct file_witness *w);
 
 /* Writes the newest seq to <db>-witness, so that a later restore can be detected.
  * The relay that has the lease calls it.  It costs a WAL sync, so it is
- * rate-limited unless `force` is set. */
+ * rate-limited unless `force` is set.  It also watches the inbox's progress. */
 void postbag__witness_step(
     struct file_witness *w, int64_t now_us, int64_t newest, int force);
 

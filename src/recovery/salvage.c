@@ -19,6 +19,7 @@
 #include "recovery/salvage_ledger.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
+#include "schema/restored.h"
 #include "schema/schema.h"
 
 /* ---- our triggers ---- */
@@ -280,6 +281,8 @@ static int finish(struct salvage *s)
 
     if (err == POSTBAG_OK)
         err = postbag__dest_each(s->to, set_profile, s);
+    if (err == POSTBAG_OK)
+        err = postbag__restored_note(s->to);
     if (err == POSTBAG_OK)
         err = postbag__exec(s->to, settle);
     if (err == POSTBAG_OK)

@@ -10,6 +10,7 @@
 #include "base/lesser.h"
 #include "schema/meta_keys.h"
 #include "schema/names.h"
+#include "schema/restored.h"
 
 _Static_assert(POSTBAG_SCHEMA_VERSION == 1, "a new version needs a migration");
 
@@ -139,6 +140,8 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
 
     if (err == POSTBAG_OK && exists)
         err = postbag__version_check(db, version);
+    if (err == POSTBAG_OK && exists && db->has_entered_wal)
+        err = postbag__restored_note_copy(db);
     /* If the database is up to date, the next steps only read, and the function
      * returns without taking the write lock. */
     if (err == POSTBAG_OK && exists)

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Remembers which commands were in a database that may have gone back in time.  Such a
+ * command may have run after the backup, whatever its row says.  So no reply may deny
+ * it (inbox/failure.h).  Commands that arrive later are not affected.
+ *
+ * Four facts show that a database may have gone back:
+ * - It is older than its witness, or comes from elsewhere (maintenance/witness.h).
+ * - It has lost rows under a running relay (outbox/anchor.h).
+ * - It was not in WAL mode when it was opened, so it comes from VACUUM INTO or a dump.
+ * - A salvage has made it.
+ */
+#ifndef POSTBAG_SRC_SCHEMA_RESTORED_H
+#define POSTBAG_SRC_SCHEMA_RESTORED_H
+
+#include "db/db.h"
+#include "schema/meta_keys.h"
+
+/* SQL that is 1 if the command `arrival` was in such a database, and otherwise 0.  An
+ * inbox that was created anew counts from 1 again, and so ends below the noted number. */
+#define WAS_RESTORED(arrival) \
+    "EXISTS (SELECT 1 FROM main.outbox_meta WHERE key = '" META_INBOX_RESTORED \
+    "' AND value BETWEEN " arrival \
+    " AND (SELECT max(arrival) FROM main.inbox))"
+
+/* Notes all commands that the inbox has now.  Uses a synced transaction of its own.
+ * Writes nothing if the inbox is empty or unreadable. */
+POSTBAG_CHECK int postbag__restored_note(struct db *db);
+
+/* The value of META_FILE in a copy that was made while a relay ran.  The original has
+ * gone on since, so the next relay must start a new stream. */
+enum { FILE_OF_A_COPY = -1 };
+
+/* Call this for a database that the open has switched to WAL mode.  It notes the
+ * commands, and sets FILE_OF_A_COPY if a destination's lease has an owner. */
+POSTBAG_CHECK int postbag__restored_note_copy(struct db *db);
+
+#endif
