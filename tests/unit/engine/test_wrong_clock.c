@@ -264,8 +264,11 @@ CASE(test_stray_or_invalid_time_expires_nothing)
     answer_at(d, INT64_C(4000000000000)); /* its question is answered */
     assert_deadlines_hold(d);
     for (size_t i = 0; i < sizeof(answers) / sizeof(*answers); i++) {
-        for (int asked = seen.time_questions; seen.time_questions == asked;)
-            pass_ms(d, HOUR_MS);
+        int asked = seen.time_questions;
+
+        sim_pass_ms(&d->sim, DAY_MS);
+        pass_ms(d, 1);
+        assert_int_equal(seen.time_questions, asked + 1);
         answer_with(d, answers[i]);
         assert_true(runs(d, 1, 10));
         assert_false(runs(d, -HOUR_MS / 10, 10));
