@@ -307,7 +307,8 @@ struct postbag_put_off {
  * the last attempt, the command becomes dead instead.  This call uses its own
  * transaction, so roll yours back first.  If how->reason is NULL, no reply is
  * sent, even with option reply_dead.  So give a reason, or the sender may wait in
- * vain.
+ * vain.  Unless you reject the command in its first attempt, the reply says that
+ * its work had begun.
  *
  * You can also count an attempt in advance.  Call this function before you start on
  * a command, and finish with postbag_inbox_done() as usual.  That helps in two cases:

@@ -270,9 +270,15 @@ class Corners(Case):
             self.publish(self.mqtt, "gw/gw1/cmd/dose", '{"litres":100}',
                          "-D", "publish", "user-property", "id", id_,
                          *DEADLINE)
-        self.publish(self.mqtt, "gw/gw1/cmd/dose", json.dumps(
-            {"specversion": "1.0", "id": "a\nb", "source": "s",
-             "data": {"litres": 100}}), *DEADLINE)
+        # An id from the payload can have a character that no header can hold.
+        rig.wait_for(lambda: self.db.value(
+            "SELECT count(*) FROM inbox") == 2, "both commands")
+        self.db.run(
+            "INSERT INTO inbox(consumer, id, topic, payload, received_ms,"
+            " boot, mono_ms, expires_ms, content_hash) SELECT consumer, ?,"
+            " topic, ?, received_ms, boot, mono_ms, 3600000, content_hash"
+            " FROM inbox LIMIT 1",
+            "a\nb", '{"litres":100}')
         self.check_end()
         (first,), (second,), (third,), _ = self.server.rows(
             "SELECT command FROM result ORDER BY number")
