@@ -195,6 +195,12 @@ class Rules(test_remote.Verbs):
         self.queue("add3", "open")
         self.assertEqual(self.wait(60, message(3)), ["add3", "open"])
 
+    def test_quiet_gateway_without_a_last_will_is_not_blocked(self):
+        self.receive(message(1))
+        self.queue("beep", "open")
+        self.assertEqual(self.wait(55), ["beep"])
+        self.assertEqual(self.wait(5), ["open"])
+
     def test_workers_outage_does_not_count(self):
         self.begin(health())
         pass_time(self.db, 600)

@@ -12,7 +12,8 @@ from ..protocol import remote
 
 TIMEOUT_MS = 60_000
 # Without health reports, each resend needs a sign of life. So these sends show
-# that such a gateway is there, although it has no last will.
+# that such a gateway is there, although it has no last will. That matters only
+# if an unsent command would be overtaken, since the broker keeps the order.
 LEAST_SENDS = 3
 # The last three of these sends have each followed a sign of life. That ends
 # the wait for a gateway that never stays for a minute, or answers no probe.
@@ -22,8 +23,11 @@ PROMPT_MS = 15_000  # A later answer to a probe may follow an outage.
 STEP_PROBES = 200
 
 # These conditions are for a waiting command `c` of the online gateway `g`.
-IS_OVERDUE = f"""c.sends >= {LEAST_SENDS}
-  AND c.first_sent_ms <= {{now}} - {TIMEOUT_MS}
+KEYLESS = """SELECT 1 FROM postbag_command AS n
+  WHERE n.gateway = c.gateway AND n.state = 'waiting' AND n.key IS NULL"""
+IS_OVERDUE = f"""c.first_sent_ms <= {{now}} - {TIMEOUT_MS}
+  AND (c.sends >= {LEAST_SENDS} OR health IS NULL AND NOT EXISTS ({KEYLESS}
+    AND n.name = coalesce(c.key, c.name) AND n.sends = 0))
   AND NOT EXISTS (SELECT 1 FROM postbag_return AS r
     WHERE r.gateway = g.number AND returned_ms > {{now}} - {TIMEOUT_MS})"""
 NEEDS_PROBE = f"""EXISTS (SELECT 1 FROM postbag_inbox_mark AS m
@@ -35,8 +39,6 @@ NEEDS_PROBE = f"""EXISTS (SELECT 1 FROM postbag_inbox_mark AS m
 IS_LONG_IGNORED = f"c.sends >= {MOST_SENDS}"
 IS_IGNORED = f"""CASE WHEN {IS_LONG_IGNORED} THEN true
   WHEN {IS_OVERDUE} THEN NOT ({NEEDS_PROBE}) ELSE false END"""
-KEYLESS = """SELECT 1 FROM postbag_command AS n
-  WHERE n.gateway = c.gateway AND n.state = 'waiting' AND n.key IS NULL"""
 UNPROBED = f"""
 SELECT DISTINCT gateway
 FROM postbag_command AS c JOIN postbag_presence AS g ON g.name = gateway
