@@ -13,8 +13,9 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "common/when.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
@@ -339,5 +340,5 @@ int flaw_is_being_written(const struct flaw *f)
         (void)close(fd);
     if (err == 0 || err == EAGAIN)
         return err == EAGAIN;
-    return llabs((long long)time(NULL) - info.st_mtime) <= RECENT_S;
+    return llabs(when_wall_ms() / 1000 - info.st_mtime) <= RECENT_S;
 }

@@ -192,7 +192,8 @@ class Programs(ConsumerCase):
     def test_sender_learns_that_a_command_or_its_output_is_too_large(self):
         self.start("reply_dead = 1\n", section("a", "yes"), section(
             "b", "head -c 70000 /dev/zero", "exec_max_output = 1M"))
-        cases = (("a", 0, "failed reason:.*begun; the .* exec_max_output"),
+        cases = (("a", 0,
+                  "failed reason:.*begun; the .* exec_max_output"),
                  ("b", 0, "failed reason:done, but the reply .* max_payload"),
                  ("a", 410000, "rejected reason:payload .* max_payload"))
         for count, (name, size, answer) in enumerate(cases, 1):
