@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "inbox/consumer_store.h"
 #include "inbox/origin_store.h"
 #include "inbox/rpc.h"
 
@@ -135,4 +136,34 @@ int postbag__store_unless_duplicate(struct db *db,
     *out = INBOX_DUPLICATE;
     err = count_duplicate(db, a);
     return err == POSTBAG_OK ? postbag__origin_add(db, a, 1) : err;
+}
+
+int postbag__has_back_end_id(
+    const struct postbag_frame *f, const struct inbox_arrival *a)
+{
+    const char *source = postbag__frame_property(f, "source");
+    const char *id = postbag__frame_property(f, "id");
+
+    return source != NULL && strcmp(source, "postbag-backend") == 0 &&
+           id != NULL && strlen(id) == a->id_len &&
+           memcmp(id, a->id, a->id_len) == 0;
+}
+
+/* Consumers with a slow part come last, so the newest row is that of an action. */
+int postbag__find_earlier_consumer(
+    struct db *db, const struct inbox_arrival *a, struct stmt *s)
+{
+    /* clang-format off */
+    return SQL_SELECT(db, s,
+        POSTBAG__INBOX_CONSUMERS
+        " SELECT consumer FROM c CROSS JOIN main.inbox"
+        " ON consumer = name AND source = ?2 AND id = ?3"
+        " WHERE +topic = ?4 AND (attempts > 0 OR +state IN ('done', 'dead'))"
+        " AND NOT EXISTS (SELECT 1 FROM main.inbox"
+        "  WHERE consumer = ?1 AND source = ?2 AND id = ?3)"
+        " AND name NOT IN (SELECT j.key" CONSUMER_KINDS
+        "  AND m.key IS NOT '" META_CONSUMERS "' || ?5)"
+        " ORDER BY +arrival DESC LIMIT 1",
+        POSTBAG__INBOX_NAME(a), SQL_TEXT(a->topic), SQL_TEXT(a->origin));
+    /* clang-format on */
 }

@@ -48,4 +48,22 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);
 
+/* Whether our back end has sent the frame, and `a` has the id that it gave.  A duplicate
+ * by some other id, such as one in the payload, may be a command that the back end sends
+ * for the first time. */
+int postbag__has_back_end_id(
+    const struct postbag_frame *f, const struct inbox_arrival *a);
+
+/*
+ * Finds out whether `a` is new to its consumer only because the consumers have changed.
+ * If an earlier consumer has tried or ended the command, a new copy could run it twice,
+ * or after its sender was told that it has failed.  The consumers of other relays do not
+ * count, since each relay stores its own copies.
+ *
+ * Returns 1 with the earlier consumer's name in column 0 of *s, 0, or an error.  The
+ * caller must always finish *s.
+ */
+POSTBAG_CHECK int postbag__find_earlier_consumer(
+    struct db *db, const struct inbox_arrival *a, struct stmt *s);
+
 #endif

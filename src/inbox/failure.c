@@ -6,16 +6,18 @@
 
 #include "base/error.h"
 #include "inbox/consumer_store.h"
+#include "inbox/inbox_store.h"
 #include "schema/restored.h"
 
 #define SAYS_BEGUN(reason) \
     "ifnull(" reason ", '') GLOB '" FAILURE_HAS_BEGUN "*'"
 #define WITH_OUTSIDE_EFFECT \
     "(SELECT j.key" CONSUMER_KINDS " AND j.value = 'exec')"
+#define IS_REMOVED "+other.consumer NOT IN (SELECT j.key" CONSUMER_KINDS ")"
 
-/* Whether the row `other` is a copy of the row `own`.  Copies follow each other, but
- * their sources and ids differ if the consumers have different settings of `identity`.
- * The last condition excludes other commands of the same millisecond. */
+/* Whether the row `other` was stored with the row `own`.  Such copies follow each other,
+ * but their sources and ids differ if the consumers have different settings of
+ * `identity`.  The last condition excludes other commands of the same millisecond. */
 #define IS_COPY \
     "other.arrival BETWEEN ?1 - 32 AND ?1 + 32" \
     " AND +other.consumer <> own.consumer AND +other.topic = own.topic" \
@@ -23,19 +25,35 @@
     " FROM main.inbox WHERE consumer = own.consumer AND source = own.source" \
     " AND id = other.id AND arrival <> ?1)"
 
+/* Whether the row `other`, of the consumer `name`, has the id of the row `own`.  This
+ * finds a copy that a repeat has brought to a new consumer. */
+#define HAS_SAME_ID \
+    "other.consumer = name AND name <> own.consumer" \
+    " AND other.source = own.source AND other.id = own.id" \
+    " AND +other.topic = own.topic"
+
 /* Whether the row `other` has a stored reply which says that it has had no effect. */
 #define HAS_DENIAL \
     "EXISTS (SELECT 1 FROM main.inbox_dead_reply r" \
     " WHERE r.arrival = other.arrival AND other.state = 'dead'" \
     " AND r.dead_ms = other.processed_ms AND NOT " SAYS_BEGUN("r.reason") ")"
 
+#define IS_ANSWERER(has_denial) \
+    "(+other.consumer IN " WITH_OUTSIDE_EFFECT \
+    " AND own.consumer NOT IN " WITH_OUTSIDE_EFFECT \
+    " OR (+other.consumer IN " WITH_OUTSIDE_EFFECT " OR " IS_REMOVED ")" \
+    " AND (+other.state IN ('due', 'deferred')" \
+    "  OR other.attempts > 0 AND NOT " has_denial "))"
+
+/* clang-format off */
 #define SELECT_OTHER_ANSWERER(has_denial) \
-    "SELECT 1 FROM main.inbox own CROSS JOIN main.inbox other" \
-    " WHERE own.arrival = ?1 AND " IS_COPY \
-    " AND +other.consumer IN " WITH_OUTSIDE_EFFECT \
-    " AND (own.consumer NOT IN " WITH_OUTSIDE_EFFECT \
-    " OR +other.state IN ('due', 'deferred')" \
-    " OR other.attempts > 0 AND NOT " has_denial ")"
+    POSTBAG__INBOX_CONSUMERS \
+    " SELECT 1 FROM main.inbox own CROSS JOIN main.inbox other" \
+    " WHERE own.arrival = ?1 AND other.arrival IN (" \
+    "  SELECT other.arrival FROM main.inbox other WHERE " IS_COPY " UNION ALL" \
+    "  SELECT other.arrival FROM c CROSS JOIN main.inbox other ON " HAS_SAME_ID ")" \
+    " AND " IS_ANSWERER(has_denial)
+/* clang-format on */
 
 /* Returns 1 if another consumer is to answer for the command, 0, or an error. */
 static int has_other_answerer(struct db *db, int64_t arrival)

@@ -10,7 +10,8 @@
  * - Otherwise the reply is withheld if another consumer is to answer for the command.
  *   That is one with an outside effect, such as a program, which has its own copy.  If
  *   the failed consumer has an outside effect too, it yields only while the other one
- *   may act, or has acted.
+ *   may act, or has acted.  Every consumer yields like that to a removed one, whose kind
+ *   is no longer known.
  */
 #ifndef POSTBAG_SRC_INBOX_FAILURE_H
 #define POSTBAG_SRC_INBOX_FAILURE_H

@@ -3,30 +3,16 @@
 #include "inbox/silence.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "db/db.h"
+#include "inbox/duplicates.h"
 #include "inbox/failure.h"
-#include "inbox/identity/identity.h"
 #include "inbox/inbox_errors.h"
 #include "inbox/reply_store.h"
 
 /* ACTED is the success of an action at most once, and BEGUN a failure that may have had
  * an effect. */
 enum { DONE = 1, EXPIRED = 2, FAILED = 4, BEGUN = 8, ACTED = 16 };
-
-/* A duplicate by some other id, such as one in the payload, may be a command that the
- * back end sends for the first time. */
-static int is_repeat_by_back_end(
-    const struct postbag_frame *f, const struct inbox_arrival *a)
-{
-    const char *source = postbag__frame_property(f, "source");
-    const char *id = postbag__frame_property(f, "id");
-
-    return source != NULL && strcmp(source, "postbag-backend") == 0 &&
-           id != NULL && strlen(id) == a->id_len &&
-           memcmp(id, a->id, a->id_len) == 0;
-}
 
 static int is_action(const struct consumer *who)
 {
@@ -63,7 +49,7 @@ int postbag__silence_find(struct db *db, const struct consumers *consumers,
     struct stmt s;
     int is_silent = 1;
 
-    if (!is_repeat_by_back_end(f, a))
+    if (!postbag__has_back_end_id(f, a))
         return 0;
     /* clang-format off */
     int found = SQL_SELECT(db, &s,

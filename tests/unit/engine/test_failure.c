@@ -7,6 +7,7 @@
 #include "inbox/inbox_errors.h"
 #include "postbag/inbox.h"
 #include "query/report_store.h"
+#include "schema/meta_keys.h"
 
 #define CASE(name) \
     CASE_OF(set_up_replies, tear_down, struct engine_fixture *d, name)
@@ -431,6 +432,99 @@ CASE(test_command_of_the_same_millisecond_is_no_copy)
     work_all(d);
     (void)replies(d);
     expect_repeat(d, "rejected:unknown command rejected:no");
+}
+
+/* ---- consumers that change between a command and its repeat ---- */
+
+/* Starts the engine anew, with the general consumer and the action of this name. */
+static void restart(struct engine_fixture *d, const char *action)
+{
+    postbag_close(d->p);
+    d->out = fake_transport_new();
+    d->out->auto_settle = 1;
+    d->c.transport = &d->out->base;
+    d->sim.wall_ms += 1000;
+    open_logged(d);
+    assert_ok(postbag_on(d->p, "commands", "cmd/#", knows_nothing, d));
+    if (action != NULL)
+        add_action(d, action, slow, planned);
+    step_ms(d, 2000);
+    slow_plan = ""; /* No action may run. */
+}
+
+CASE(test_removed_action_that_may_have_run_is_not_denied)
+{
+    open_beside(d, knows_nothing, planned);
+    arrive(d);
+    sql_run(d->t.app, "UPDATE inbox SET attempts = 1, error = '" INBOX_CRASHED
+                      "' WHERE consumer = 'action'");
+    restart(d, NULL);
+    work_all(d);
+    expect_twice(d, "");
+    sql_run(d->t.app, "UPDATE inbox SET state = 'done', error = 'discarded'"
+                      " WHERE consumer = 'action'");
+    expect_repeat(d, "failed:" BEGUN);
+}
+
+CASE(test_renamed_action_does_not_run_again)
+{
+    open_beside(d, knows_nothing, planned);
+    slow_plan = "d";
+    arrive(d);
+    work_all(d);
+    expect_twice(d, "ok");
+    restart(d, "renamed");
+    expect_repeat(d, "ok");
+    assert_string_equal(inbox(d, "consumer"), "commands action");
+}
+
+CASE(test_added_action_does_not_run_a_rejected_command)
+{
+    open_logged(d);
+    restart(d, NULL);
+    arrive(d);
+    work_all(d);
+    expect_twice(d, "rejected:unknown command");
+    restart(d, "action");
+    expect_repeat(d, "rejected:unknown command");
+    assert_string_equal(inbox(d, "consumer"), "commands");
+}
+
+CASE(test_renamed_action_takes_a_command_that_nobody_has_tried)
+{
+    open_beside(d, NULL, planned);
+    arrive(d);
+    restart(d, "renamed");
+    deliver_last(d);
+    slow_plan = "d";
+    work_all(d);
+    expect_twice(d, "ok");
+}
+
+CASE(test_added_action_answers_for_a_command_that_nobody_had_tried)
+{
+    open_logged(d);
+    restart(d, NULL);
+    arrive(d);
+    restart(d, "action");
+    deliver_last(d);
+    slow_plan = handler_plan = "d";
+    work_all(d);
+    expect_twice(d, "ok");
+}
+
+CASE(test_action_gets_a_command_that_another_relay_has_ended)
+{
+    open_logged(d);
+    restart(d, NULL);
+    arrive(d);
+    work_all(d);
+    sql_run(d->t.app,
+        "INSERT INTO outbox_meta(key, value) VALUES"
+        " ('" META_CONSUMERS "other', '{\"commands\":\"pull\"}')");
+    restart(d, "action");
+    deliver_last(d);
+    assert_string_equal(inbox(d, "consumer"), "commands action");
 }
 
 int main(void)
