@@ -5,12 +5,22 @@
 
 #include "postbag/postbag.h"
 
+enum { SOURCE_BYTES = 256 };
+/* The source of a relay that has no name.  Until release 0.11.0, this was the default
+ * of the option `source`. */
+#define NAMELESS_SOURCE "/gateways/postbag"
+
 /* Copies the caller's config and its strings, and gives unset options their
  * defaults.  Returns OK, EVERSION, EINVAL (the fault names the option) or
  * ENOMEM.  Free the copy even after a failure. */
 POSTBAG_CHECK int postbag__config_copy(struct postbag_config *out,
     const struct postbag_config *from, struct postbag_fault *why);
 void postbag__config_free(struct postbag_config *c);
+/* Writes the source that names a relay by its transport's client ID.  An unset option
+ * `source` stays empty in the copy, because its default also depends on the database
+ * (outbox/sources.h). */
+void postbag__config_own_source(
+    struct postbag_transport *t, char *out, size_t size);
 /* Checks the value of the numeric option `name`, and replaces 0 by the option's
  * default.  `name` must be a known option.  If the value is out of range, it
  * returns EINVAL with a fault that names the option. */

@@ -14,6 +14,7 @@
 #include "outbox/discarded_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/retention.h"
+#include "outbox/sources.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
@@ -112,6 +113,8 @@ static int delete_rows(struct db *db, const char *name)
             "DELETE FROM outbox_meta"
             " WHERE key IN ('" META_LOSSES "' || ?1, '" META_SOURCES "' || ?1)",
             SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = postbag__sources_pin(db);
     if (err == POSTBAG_OK)
         err = SQL_RUN(db, RECEIPT_FORGET_META, SQL_TEXT(name));
     if (err == POSTBAG_OK)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/config.h"
 #include "db/db.h"
 #include "outbox/receipt_options.h"
 #include "outbox/receipt_store.h"
@@ -139,4 +140,58 @@ const char *postbag__sources_find(const struct sources *s, int64_t seq)
          at += strlen(s->list + at) + 1)
         source = parse(s->list + at, &above);
     return source;
+}
+
+/* ---- several destinations ---- */
+
+/* Selects the history that destination ?1 follows.  One that is at NAMELESS_SOURCE
+ * comes first, since its relay may be of release 0.11.0, which follows no other.  Next
+ * come the destination's own history and that of the oldest destination.  GLOB sees
+ * only the newest entry, because it stops at the NUL. */
+#define LEADING_HISTORY \
+    "SELECT value FROM outbox_dest" \
+    " JOIN outbox_meta ON key = '" META_SOURCES "' || name" \
+    " ORDER BY CAST(value AS TEXT) GLOB '* " NAMELESS_SOURCE "' DESC," \
+    " name <> ?1, first_seq, name <> 'main', name LIMIT 1"
+
+int postbag__sources_default(
+    const struct dest *d, const char *own, char *out, size_t size)
+{
+    struct stmt s;
+    int result = SQL_SELECT(d->db, &s,
+        "SELECT count(*) > 1, (" LEADING_HISTORY ") FROM outbox_dest",
+        SQL_TEXT(d->name));
+
+    if (result == 1) {
+        size_t len = 0;
+        const char *history = postbag__col_bytes(&s, 1, &len);
+        const char *shared = NAMELESS_SOURCE;
+        int64_t since;
+
+        if (history != NULL && len > 0 && history[len - 1] == '\0')
+            shared = parse(history, &since);
+        (void)snprintf(out, size, "%s", postbag__col_i64(&s, 0) ? shared : own);
+    }
+    postbag__finish(&s);
+    return result < 0 ? result : POSTBAG_OK;
+}
+
+int postbag__sources_adopt(const struct dest *d)
+{
+    return SQL_RUN(d->db,
+        "INSERT OR IGNORE INTO outbox_meta"
+        " SELECT '" META_SOURCES "' || ?1, value FROM (" LEADING_HISTORY ")",
+        SQL_TEXT(d->name));
+}
+
+/* Repeats the newest entry of each history for the rows above the newest seq.  A later
+ * change of the source replaces only that entry. */
+int postbag__sources_pin(struct db *db)
+{
+    return SQL_RUN(db,
+        "UPDATE outbox_meta SET value = CAST(" POSTBAG__LAST_SEQ
+        " || substr(value, instr(value, x'20'),"
+        "  instr(value, x'00') - instr(value, x'20') + 1) || value AS BLOB)"
+        " WHERE key GLOB '" META_SOURCES "*'"
+        " AND CAST(value AS INTEGER) < " POSTBAG__LAST_SEQ);
 }

@@ -7,6 +7,7 @@
 #ifndef POSTBAG_SRC_OUTBOX_SOURCES_H
 #define POSTBAG_SRC_OUTBOX_SOURCES_H
 
+#include "outbox/dest.h"
 #include "outbox/lease.h"
 
 /* The history of the option `source`, newest first.  Each entry is a string of the
@@ -27,5 +28,22 @@ POSTBAG_CHECK int postbag__sources_load(
     struct sources *out, struct lease *lease, const char *source);
 
 const char *postbag__sources_find(const struct sources *s, int64_t seq);
+
+/* ---- several destinations ----
+ *
+ * One server may get a message through several destinations.  So their relays share a
+ * source unless the option is set. */
+
+/* Writes the source for a relay that has not set the option.  With one destination,
+ * that is `own`.  With several, it is the source that is already in use, or else
+ * NAMELESS_SOURCE. */
+POSTBAG_CHECK int postbag__sources_default(
+    const struct dest *d, const char *own, char *out, size_t size);
+/* Gives a destination that has no history yet the one that its default source comes
+ * from.  Call this in a transaction. */
+POSTBAG_CHECK int postbag__sources_adopt(const struct dest *d);
+/* Lets all stored messages keep their sources, also where they are not yet sent.  Call
+ * this in the transaction that removes a destination, which may have sent them. */
+POSTBAG_CHECK int postbag__sources_pin(struct db *db);
 
 #endif

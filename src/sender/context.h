@@ -4,6 +4,7 @@
 #define POSTBAG_SRC_SENDER_CONTEXT_H
 
 #include "base/arena.h"
+#include "base/config.h"
 #include "base/log.h"
 #include "base/shared.h"
 #include "db/db.h"
@@ -30,6 +31,10 @@ struct sender_context {
      * too. */
     const char *name_mismatch;
     const struct postbag_config *config;
+    /* The source of new messages: the option `source`, or else its default. */
+    char source[SOURCE_BYTES];
+    /* The source that names this relay by its client ID. */
+    char own_source[SOURCE_BYTES];
     const struct postbag_profile *profile;
     int is_pipelined; /* option key_order is "pipelined" */
     uint8_t boot[16];
@@ -53,7 +58,7 @@ static inline struct wire_rules sender_rules(
 {
     return (struct wire_rules){.raw_topics = ctx->config->raw_topics,
         .receipt_topics = ctx->config->receipt_topics,
-        .source = ctx->config->source,
+        .source = ctx->source,
         .profile = ctx->profile,
         .mqtt_version = mqtt_version};
 }

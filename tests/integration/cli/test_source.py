@@ -6,6 +6,11 @@ from harness import OK, RelayCase
 
 import mqtt5
 
+OLD = "/gateways/postbag"
+MAIN = "/gateways/gw-main"
+# This line stands for the default of release 0.11.0.
+AS_0_11 = f"source = {OLD}\n"
+
 
 class DefaultSource(RelayCase):
     def setUp(self):
@@ -46,13 +51,74 @@ class DefaultSource(RelayCase):
             self.assertEqual(self.send("-c", ini),
                              {("y", f"/gateways/{name}")})
 
-    def test_each_destination_has_the_source_of_its_own_relay(self):
+    def send_to(self, dest, line=""):
+        """Runs the destination's relay, whose client id is gw-DEST."""
+        return self.send("-c", self.config(
+            self.port, f"gw-{dest}",
+            f"[postbag]\ndest = {dest}\nkeep_rows = 9\n{line}"))
+
+    def test_destinations_share_a_source_whichever_starts_first(self):
+        for order in ("main", "other"), ("other", "main"):
+            self.db = self.path(f"{order[0]}-first.db")
+            self.init()
+            self.ok("dest", "add", self.db, "other")
+            for payload in "x", "y":
+                self.put("t/a", payload)
+                for dest in order:
+                    self.assertEqual(self.send_to(dest), {(payload, OLD)})
+
+    def test_added_destination_repeats_the_sources_of_the_first(self):
+        self.put("t/a", "1")
+        self.send_to("main", AS_0_11)
+        self.put("t/a", "2")
+        self.send_to("main")
+        self.ok("dest", "add", self.db, "other", "--from", "oldest")
+        self.put("t/a", "3")
+        self.assertEqual(self.send_to("other"),
+                         {("1", OLD), ("2", MAIN), ("3", MAIN)})
+        self.assertEqual(self.send_to("main"), {("3", MAIN)})
+
+    def test_destinations_agree_while_one_relay_is_of_the_old_release(self):
         self.ok("dest", "add", self.db, "other")
-        self.put("t/a", "x")
-        for name, dest in ("a", "main"), ("b", "other"):
-            ini = self.config(self.port, name, f"[postbag]\ndest = {dest}\n")
-            self.assertEqual(self.send("-c", ini),
-                             {("x", f"/gateways/{name}")})
+        for n, lines in enumerate(((AS_0_11, AS_0_11), ("", AS_0_11), ("", ""),
+                                   (AS_0_11, ""), (AS_0_11, AS_0_11))):
+            self.put("t/a", str(n))
+            for dest, line in zip(("main", "other"), lines):
+                self.assertEqual(self.send_to(dest, line), {(str(n), OLD)})
+
+    def test_destination_follows_a_relay_that_fell_back(self):
+        self.send_to("main")
+        self.ok("dest", "add", self.db, "other")
+        self.put("t/a", "1")
+        self.assertEqual(self.send_to("main") | self.send_to("other"),
+                         {("1", MAIN)})
+        self.put("t/a", "2")
+        self.assertEqual(self.send_to("main", AS_0_11) | self.send_to("other"),
+                         {("2", OLD)})
+        self.ok("replay", self.db, "--dest", "other", "--from", "1")
+        self.assertEqual(self.send_to("other"), {("1", MAIN), ("2", OLD)})
+
+    def test_backlog_keeps_the_source_of_a_removed_destination(self):
+        self.send_to("main")
+        self.ok("dest", "add", self.db, "other")
+        self.send_to("other")
+        self.put("t/a", "1")
+        self.assertEqual(self.send_to("main"), {("1", MAIN)})
+        self.ok("dest", "remove", self.db, "main", "--yes")
+        self.put("t/a", "2")
+        self.assertEqual(self.send_to("other"),
+                         {("1", MAIN), ("2", "/gateways/gw-other")})
+
+    def test_source_that_is_set_concerns_only_its_own_destination(self):
+        self.put("t/a", "1")
+        self.send_to("main", AS_0_11)
+        self.put("t/a", "2")
+        self.send_to("main")
+        self.ok("dest", "add", self.db, "a", "--from", "oldest")
+        self.put("t/a", "3")
+        self.assertEqual(self.send_to("a", "source = /a\n"),
+                         {(payload, "/a") for payload in "123"})
+        self.assertEqual(self.send_to("main"), {("3", MAIN)})
 
     def test_each_database_of_a_pattern_has_its_own_source(self):
         for name in "a", "b":

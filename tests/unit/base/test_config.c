@@ -66,8 +66,6 @@ PLAIN_CASE(test_option_that_is_zero_gets_its_default)
         if (number_of(&c, &options[i]) == &c.inbox_done_max_rows ||
             number_of(&c, &options[i]) == &c.inbox_dead_max_rows)
             assert_int_equal(*number_of(&c, &options[i]), 0);
-        else if (text_of(&c, &options[i]) == &c.source) /* no client ID */
-            assert_string_equal(c.source, "/gateways/postbag");
         else if (text_of(&c, &options[i]) == &c.reply_topics)
             assert_string_equal(c.reply_topics, "gw/postbag/res/#");
         else if (number_of(&c, &options[i]) == &c.reply_dead)
