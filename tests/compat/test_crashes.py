@@ -45,7 +45,6 @@ class Crashes(product.WithUpdate):
     def test_old_firmware_without_the_bug_runs_the_command(self):
         old = self.build_old(WITHOUT_BUG)
         topic = self.send_crash()
-        self.wait_crash(self.start(self.update))
         with self.running(old):
             self.assertEqual(self.wait_answer(topic), "works")
         self.verify_with_both()

@@ -17,7 +17,7 @@ OLD = f"coalesce(OLD.expires_ms, {NEVER})"
 TRIGGER = Trigger(
     "postbag_deadline_lowered", "UPDATE OF expires_ms",
     f"NEW.expires_ms < {OLD}", "postbag_deadline",
-    {"id": "OLD.id", "expires_ms": OLD},
+    "", ("OLD.id", OLD),
     "the back end shows no deadlines of commands")
 # No command is sent after its deadline. So if that seems to have happened, the
 # deadline was lowered before the trigger existed.

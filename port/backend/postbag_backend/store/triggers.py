@@ -21,7 +21,8 @@ class Trigger:
     event: str
     condition: str
     table: str
-    values: dict[str, str]  # an expression for each column
+    columns: str  # in brackets, or empty for all
+    values: tuple[str, ...]
     without_it: str  # for the warning
 
     def create(self, db: Database) -> None:
@@ -33,7 +34,7 @@ class Trigger:
         start = (f"CREATE TRIGGER {self.name}\nAFTER {self.event}"
                  f" ON postbag_command FOR EACH ROW\nWHEN ({self.condition})")
         if isinstance(db, Sqlite):
-            insert = self._insert(", ".join(self.values.values()))
+            insert = self._insert("\n  ", ", ".join(self.values))
             _attempt(db, [f"{start} BEGIN INSERT INTO {insert}; END"])
         elif db.run(SHARE_SCHEMA, self.table):
             # While it waits for an open transaction, all new inserts wait too.
@@ -52,21 +53,22 @@ class Trigger:
                   " AND tgname")
         return bool(db.run(f"SELECT 1 FROM {source} = '{self.name}'"))
 
-    def _insert(self, values: str) -> str:
-        return (f"{self.table}({', '.join(self.values)}) VALUES ({values})"
+    def _insert(self, blank: str, values: str) -> str:
+        """The blank keeps the text of a released trigger as it was."""
+        return (f"{self.table}{self.columns}{blank}VALUES ({values})"
                 " ON CONFLICT DO NOTHING")
 
     def _with_function(self, start: str) -> list[str]:
         """The function has its owner's rights, so a writer of commands needs
         none on the table."""
         function = f"{self.table}_note()"
-        insert = self._insert(", ".join(
+        insert = self._insert(" ", ", ".join(
             f"${n + 1}" for n in range(len(self.values))))
         return [f"""CREATE OR REPLACE FUNCTION {function} RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     AS $$ BEGIN
       EXECUTE 'INSERT INTO ' || quote_ident(TG_TABLE_SCHEMA) || '.{insert}'
-        USING {", ".join(self.values.values())};
+        USING {", ".join(self.values)};
       RETURN NULL;
     END $$""",
                 f"REVOKE ALL ON FUNCTION {function} FROM PUBLIC",
