@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/live_path.h"
 #include "base/mem.h"
+#include "base/moment.h"
 #include "base/side_file.h"
 #include "db/guard.h"
 #include "db/write_turn.h"
@@ -69,7 +70,7 @@ static int open_db(
     int err = c->port->boot_id(c->port->ctx, a->boot);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&a->db.fault, err, "the port has no boot id");
+        return postbag__fail(&a->db.fault, err, NO_BOOT_ID);
     err = postbag__db_open_backed(&a->db, c->port, c->db_path,
         (c->writable ? DB_WRITE : DB_READ) | POSTBAG__TRAITS(c), DB_FULL,
         c->busy_ms);

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/lesser.h"
 #include "base/mem.h"
+#include "base/moment.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
 #include "outbox/gauge.h"
@@ -63,7 +64,7 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     (void)snprintf(h->lock_path, size, "%s-housekeeper", postbag__db_path(db));
     err = shared->port->boot_id(shared->port->ctx, h->boot);
     if (err != POSTBAG_OK)
-        return postbag__fail(&db->fault, err, "the port has no boot id");
+        return postbag__fail(&db->fault, err, NO_BOOT_ID);
     postbag__purger_rewind(&h->purger);
     err = postbag__disk_space_init(&h->space, db, shared);
     if (err == POSTBAG_OK)

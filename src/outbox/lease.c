@@ -47,10 +47,11 @@ int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "no memory");
     err = port->boot_id(port->ctx, l->boot);
-    if (err == POSTBAG_OK)
-        err = port->random(port->ctx, l->owner, sizeof(l->owner));
     if (err != POSTBAG_OK)
-        return postbag__fail(&db->fault, err, "no boot id or no random bytes");
+        return postbag__fail(&db->fault, err, NO_BOOT_ID);
+    err = port->random(port->ctx, l->owner, sizeof(l->owner));
+    if (err != POSTBAG_OK)
+        return postbag__fail(&db->fault, err, "no random bytes");
     postbag__anchor_init(&l->anchor, db, dest);
     return POSTBAG_OK;
 }

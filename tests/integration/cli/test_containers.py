@@ -86,6 +86,19 @@ class Containers(RelayCase):
         with self.subTest("another user of the group, who may only read"):
             self.assert_healthy(self.place, stranger, options="ro")
 
+    def test_error_for_a_missing_boot_id_names_the_file(self):
+        """systemd's ProcSubset=pid hides the file like this."""
+        for words in (("relay", "--once", "--config",
+                       self.config(self.nowhere())),
+                      ("put", self.db, "t", "-m", "x"), ("status", self.db)):
+            said = subprocess.run(
+                self.container(POSTBAG, *words,
+                               script="mount -t tmpfs none /proc/sys"),
+                capture_output=True, text=True, timeout=DEADLINE_S,
+                check=False)
+            self.assertNotEqual(said.returncode, OK)
+            self.assertIn(BOOT_ID, said.stderr)
+
     def test_check_in_a_container_reports_an_offline_or_killed_relay(self):
         relay = self.relay(self.nowhere())
         check = (POSTBAG, "check", *self.place, "--offline", "1s")
