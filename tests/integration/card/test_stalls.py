@@ -219,7 +219,7 @@ class Long(Stalls):
     def test_a_reload_during_a_foreign_commit(self):
         self.start_relay(ack_delay_ms="20ms")
         self.ini.write_text(self.ini.read_text("utf-8").replace(
-            "bulk_rate = 100", "bulk_rate = 200"), "utf-8")
+            "bulk_rate = ", "bulk_rate = 1"), "utf-8")
         self.stall_before_a_stop()
         self.relay.signal(signal.SIGHUP)
         self.relay.wait_err("relaying\n", 2)

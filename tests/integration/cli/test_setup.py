@@ -113,6 +113,14 @@ class File(SetupCase):
             self.assertEqual(
                 ours, options(pages.read(f"port/dist/{name}.ini")))
 
+    def test_setup_lets_bulk_leave_faster_only_with_receipts(self):
+        for flags, rate in (([], "100"), (["--receipts"], "500"),
+                            (["--remote", "--metered"], "500")):
+            with self.subTest(flags=flags):
+                self.ini = self.path(f"{len(flags)}.ini")
+                self.setup("--name", "gw1", *flags)
+                self.assertEqual(options(self.text())["bulk_rate"], rate)
+
     def test_openwrt_and_production_files_differ_in_only_four_options(self):
         ours, usual = (options(pages.read(f"port/dist/{name}.ini")).items()
                        for name in ("openwrt/postbag", "production"))
