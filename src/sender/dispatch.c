@@ -10,6 +10,7 @@
 #include "outbox/lease.h"
 #include "outbox/row.h"
 #include "sender/attempt.h"
+#include "sender/bottleneck.h"
 
 enum { KEY_BUCKETS = 1024 };
 
@@ -338,5 +339,6 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
         for (int i = 0; i < POSTBAG__LANES; i++)
             s->is_held_back |= r.passes[i].has_held;
     }
+    postbag__bottleneck_step(&s->bottleneck, f, &s->cursor, now_us);
     return postbag__worst(&r.worst);
 }

@@ -5,6 +5,7 @@
 
 #include "outbox/read_ahead.h"
 #include "sender/batch/batch.h"
+#include "sender/bottleneck.h"
 #include "sender/lane_scheduler.h"
 #include "sender/retry/retry.h"
 
@@ -27,6 +28,7 @@ struct sender {
     struct receipts receipts;
     struct batch batch;
     struct retry retry;
+    struct bottleneck bottleneck;
 
     /* The state of attempt.c. */
     struct read_ahead read_ahead;

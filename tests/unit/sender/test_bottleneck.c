@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests the log line about a limit that makes the backlog grow. */
+#include "long_link.h"
+
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+#define GROWS "the backlog grows"
+
+enum { FAST = 1000000 };
+
+static void put_steadily(
+    struct bench *b, int seconds, int per_s, int bytes, int priority)
+{
+    for (int i = 0; i < seconds; i++) {
+        wire_put(b, "t", per_s, bytes, priority);
+        wire_run_ms(b, 1000);
+    }
+}
+
+CASE(test_log_names_the_brokers_limit_once)
+{
+    b->r.out->link.receive_max = 20;
+    (void)wire_up(b, FAST);
+    put_steadily(b, 25, 50, 100, 0);
+    assert_non_null(strstr(b->r.log, GROWS));
+    assert_non_null(strstr(b->r.log, "max_inflight_messages"));
+    b->r.log[0] = '\0';
+    put_steadily(b, 45, 50, 100, 0);
+    assert_null(strstr(b->r.log, GROWS));
+}
+
+CASE(test_log_names_the_window_also_for_urgent_messages)
+{
+    b->r.options.window = 16;
+    (void)wire_up(b, FAST);
+    put_steadily(b, 25, 50, 100, 1);
+    assert_non_null(strstr(b->r.log, "raise the option window"));
+    assert_null(strstr(b->r.log, "window_bytes"));
+}
+
+CASE(test_log_warns_of_a_faster_drain_without_receipts)
+{
+    b->r.options.receipt_topic = NULL;
+    (void)wire_up(b, FAST);
+    put_steadily(b, 25, 150, 100, 0);
+    assert_non_null(strstr(b->r.log, "raise the option window; without"));
+}
+
+CASE(test_log_names_window_bytes_for_large_messages)
+{
+    (void)wire_up(b, FAST);
+    put_steadily(b, 25, 50, 4000, 0);
+    assert_non_null(strstr(b->r.log, "raise the option window_bytes"));
+}
+
+CASE(test_log_is_silent_while_a_backlog_shrinks)
+{
+    b->r.out->link.receive_max = 20;
+    (void)wire_up(b, FAST);
+    wire_put(b, "t", 2000, 100, 0);
+    put_steadily(b, 45, 20, 100, 0);
+    assert_null(strstr(b->r.log, GROWS));
+}
+
+CASE(test_log_does_not_blame_the_window_for_a_slow_link)
+{
+    b->r.out->link.receive_max = 20;
+    (void)wire_up(b, 4000);
+    put_steadily(b, 45, 50, 100, 0);
+    assert_null(strstr(b->r.log, GROWS));
+}
+
+CASE(test_log_does_not_blame_the_window_for_the_rate_limit)
+{
+    b->r.out->link.receive_max = 20;
+    b->r.options.bulk_rate = 30;
+    (void)wire_up(b, FAST);
+    put_steadily(b, 45, 50, 100, 0);
+    assert_null(strstr(b->r.log, GROWS));
+}
+
+int main(void)
+{
+    return run_cases();
+}
