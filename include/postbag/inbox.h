@@ -224,9 +224,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  * until it is done or postponed.
  *
  * Subscribe with postbag_on() and a NULL handler in the engine's process, then
- * pull in any process (for plain SQL see docs/commands.md).  Commands that
- * nobody pulls count against inbox_max_rows.  At that limit, new commands are
- * refused.
+ * pull in any process (for plain SQL see docs/database-format.md).  Commands
+ * that nobody pulls count against inbox_max_rows.  At that limit, new commands
+ * are refused.
  * @code
  * // Commits the effect, the reply and the done mark, or nothing.
  * int pull(struct postbag_writer *w, const char *sql)
@@ -419,8 +419,8 @@ struct postbag_claim {
  * claim, do the work, and then commit postbag_inbox_finish().  Between the two
  * commits, a repeat gets IN_PROGRESS.  A crash can leave a claim in that state.
  * So at startup, before you serve requests, list the unfinished claims
- * (docs/commands.md).  Ask the external system what became of each, and finish
- * it.
+ * (docs/database-format.md).  Ask the external system what became of each, and
+ * finish it.
  *
  * Commit even if the request is a repeat (DONE or IN_PROGRESS), so that the
  * repeat is counted.  With `synchronous` FULL, that commit also makes the
