@@ -17,6 +17,7 @@ import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README_BYTES = 11_000
+MAX_PAGE_BYTES = 36_000
 # The most words that each reader of the README's "What to read" must read.
 MAX_WORDS = {"New C product": 14_000, "Existing C firmware": 15_500,
              "Python or Node gateway": 13_750}
@@ -62,6 +63,10 @@ class Pages(harness.CliTest):
     def test_readme_is_within_its_size_limit(self):
         self.assertLessEqual(len(PAGES["README.md"].encode()),
                              MAX_README_BYTES)
+
+    def test_each_page_is_within_its_size_limit(self):
+        self.assertEqual([path for path, text in PAGES.items()
+                          if len(text.encode()) > MAX_PAGE_BYTES], [])
 
     def test_first_pages_of_each_reader_are_within_their_word_limit(self):
         """Counts as `wc -w` does.  docs/contributing.md says what to move."""
