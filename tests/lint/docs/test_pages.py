@@ -21,6 +21,8 @@ MAX_PAGE_BYTES = 36_000
 # The most words that each reader of the README's "What to read" must read.
 MAX_WORDS = {"New C product": 14_000, "Existing C firmware": 15_500,
              "Python or Node gateway": 13_750}
+# The server's pages come on top of those of a gateway.
+MAX_SERVER_WORDS = 12_500
 READ_BY_ALL = {"docs/concepts.md", "docs/commands.md", "docs/caveats.md",
                "docs/guides/disk.md"}
 MAX_CHANGELOG_BYTES = 8_000
@@ -48,6 +50,12 @@ def broken_links(path, text):
             yield f"{path}: {target}"
 
 
+def words_of(links: str) -> dict[str, int]:
+    """Returns the number of words of each page that the text links to."""
+    return {path: len(PAGES[path].split())
+            for path in re.findall(r"\]\((.*?)\)", links)}
+
+
 class Pages(harness.CliTest):
     maxDiff = None
 
@@ -71,12 +79,15 @@ class Pages(harness.CliTest):
     def test_first_pages_of_each_reader_are_within_their_word_limit(self):
         """Counts as `wc -w` does.  docs/contributing.md says what to move."""
         rows = dict(pages.table(PAGES["README.md"], "Your case")[1:])
+        common, _ = pages.section(PAGES["README.md"],
+                                  "## What to read").split("| Your case")
+        server = words_of(rows.pop("The server"))
+        self.assertLessEqual(sum(server.values()), MAX_SERVER_WORDS, server)
         self.assertCountEqual(rows, MAX_WORDS)
         for reader, links in rows.items():
-            paths = {"README.md", *re.findall(r"\]\((.*?)\)", links)}
-            words = {path: len(PAGES[path].split()) for path in paths}
+            words = words_of(f"[](README.md) {common} {links}")
             with self.subTest(reader):
-                self.assertLessEqual(READ_BY_ALL, paths)
+                self.assertLessEqual(READ_BY_ALL, set(words))
                 self.assertLessEqual(sum(words.values()), MAX_WORDS[reader],
                                      words)
 
