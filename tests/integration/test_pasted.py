@@ -37,6 +37,20 @@ def header_functions():
         block for block in blocks if "int main(" not in block))
 
 
+def readme_with_handler() -> str:
+    """Returns the README's program, changed as the C guide says under "Handle
+    a command"."""
+    code = pages.only_block("README.md", "## Example", "c")
+    handler = pages.only_block(GUIDE, "## Handle a command", "c")
+    for old, new in (("int main(", f"{handler}\nint main("),
+                     ('"gw1", NULL)', '"gw1", &config)'),
+                     ("return postbag_app_close",
+                      "getchar();\n    return postbag_app_close")):
+        assert code.count(old) == 1, old
+        code = code.replace(old, new)
+    return code
+
+
 class Case(rig.Case):
     def build(self, code, driver, *compiler):
         Path(self.folder, "pasted.inc").write_text(code, "utf-8")
@@ -164,9 +178,29 @@ class Handlers(WithBackEnd):
             start_jitter_ms="1")
         Path(self.folder, "gateway.ini").write_text(
             re.sub(r"(?m)^\w+_file = .*", "", ini), "utf-8")
-        code = pages.only_block(GUIDE, "## Handle a command", "c")
+        code = readme_with_handler()
+        text = pages.section(pages.read(GUIDE),
+                             "### With a configuration file")
+        for old, new in pages.table(text, "In place of")[1:]:
+            code, count = re.subn(rf"\b{old.strip('`')}\([^()]*\)",
+                                  new.strip("`"), code)
+            self.assertEqual(count, 1, old)
+        code = re.sub(r".*const char \*uri = .*\n", "", code)
+        code = code.replace("int argc, char **argv", "void")
         self.start_gateway("env", "DEVICE=gw1", self.build(
             code.replace("/etc/postbag/", ""), "guide.c", "cc"))
+        self.check_guide_handler()
+
+    def test_first_handler_of_the_c_guide_works_in_the_readme_program(self):
+        self.db_path = os.path.join(self.folder, "gateway.db")
+        gateway = self.start_gateway(
+            self.build(readme_with_handler(), "guide.c", "cc"),
+            self.server.uri())
+        self.check_guide_handler()
+        gateway.popen.stdin.close()
+        self.assertEqual(gateway.popen.wait(rig.WAIT_S), 0)
+
+    def check_guide_handler(self):
         self.send_one_way("ping", "x")
         self.assertEqual(self.send("ping", "x"), (ANSWERED, "pong"))
         self.assertEqual(self.send("pang", "x")[0], REJECTED)
