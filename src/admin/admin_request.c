@@ -229,7 +229,8 @@ static int withdraw(struct request *r)
         return result;
     if (arrived[0] == '\0' ||
         (size_t)snprintf(r->reply, r->size,
-            "{\"command\":\"withdrawn\",\"arrived\":%s}", arrived) >= longest)
+            "{\"command\":\"withdrawn\",\"arrived\":%s,\"time_ms\":%lld}",
+            arrived, (long long)w.now.wall_ms) >= longest)
         (void)snprintf(
             r->reply, r->size, "{\"command\":\"%s\"}", replies[result]);
     return POSTBAG_OK;

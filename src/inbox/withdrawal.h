@@ -33,8 +33,9 @@
  *
  * Steps 1 to 4 also hold for every other id on the topic that has no row since the
  * mark.  So a list of those rows lets the server settle a backlog of commands whose
- * deadlines have passed.  Only every eighth withdrawal since a mark has that list,
- * because it costs bytes, and single commands do not need it.
+ * deadlines have passed by this gateway's clock, which then takes the place of step 5.
+ * Only every eighth withdrawal since a mark has that list, because it costs bytes, and
+ * single commands do not need it.
  *
  * Nothing here can notice a disk that goes back in time within the mark's run, or a
  * second board under the same name.  A withdrawal lasts as long as its row.

@@ -657,17 +657,25 @@ static const char *withdraw_eight(struct engine_fixture *d, char letter)
     return withdraw(d, id);
 }
 
+static void expect_list(struct engine_fixture *d, char letter, const char *list)
+{
+    char reply[128];
+
+    (void)snprintf(reply, sizeof(reply),
+        "{\"command\":\"withdrawn\",\"arrived\":%s,\"time_ms\":%lld}", list,
+        (long long)d->sim.wall_ms);
+    assert_string_equal(withdraw_eight(d, letter), reply);
+}
+
 CASE(test_every_eighth_withdrawal_lists_the_arrivals_since_the_mark)
 {
     start(d);
     arrive(d, "before");
     await_report(d);
     note_mark();
-    assert_string_equal(
-        withdraw_eight(d, 'a'), "{\"command\":\"withdrawn\",\"arrived\":[]}");
+    expect_list(d, 'a', "[]");
     arrive(d, "a\"b");
-    assert_string_equal(withdraw_eight(d, 'b'),
-        "{\"command\":\"withdrawn\",\"arrived\":[\"a\\\"b\"]}");
+    expect_list(d, 'b', "[\"a\\\"b\"]");
 }
 
 CASE(test_list_that_does_not_fit_is_left_out)
