@@ -41,6 +41,14 @@ class Case(workers.Case):
 
 
 class Short(Case):
+    def test_worker_warns_only_when_it_creates_the_database(self):
+        first = self.worker("--alone")
+        self.assertEqual(first.end(), 0)
+        name = re.search("using (.*)", first.err())[1]
+        self.assertIn(f"WARNING: created a new database at {name};",
+                      first.err())
+        self.assertNotIn("new database", self.worker("--alone").err())
+
     def test_observe_mode_refuses_a_database_that_a_real_worker_has_used(self):
         self.assertEqual(self.worker(STORE, "--alone").end(), 0)
         self.server.sql("UPDATE postbag_answering"
