@@ -86,8 +86,9 @@ class Case(rig.Case):
         process.wait_err(until)
         return process
 
-    def relay(self, name, uri, payloads, options="", mqtt=""):
-        Path(f"{name}.ini").write_text(GATEWAY.format(**locals()))
+    def relay(self, name, uri, payloads, options="", mqtt="", has_health=True):
+        text = GATEWAY if has_health else GATEWAY.replace("health_", "# ")
+        Path(f"{name}.ini").write_text(text.format(**locals()))
         self.call("init", f"{name}.db", program=[rig.COMMAND])
         with contextlib.closing(sqlite3.connect(f"{name}.db")) as db, db:
             db.executemany("INSERT INTO outbox(topic, payload) VALUES (?, ?)",
@@ -416,6 +417,20 @@ class Long(Case):
         self.assertEqual(self.call(*send, "--wait"), "hi")
         (sends,), = self.rows(1, "SELECT sends FROM postbag_command")
         self.assertGreater(sends, 1)
+
+    def test_quiet_gateway_without_health_reports_gets_a_lost_command(self):
+        broker = self.broker()
+        worker = self.start("run", broker.uri())
+        relay = self.relay("a", broker.uri(), [b"x"], has_health=False)
+        self.rows(1, "SELECT 1 FROM postbag_message")
+        self.assertEqual(relay.end(), 0)
+        send = "send", "a", "echo", "-mhi", "--id=7"
+        self.call(*send)
+        broker.wait_err("'gw/a/cmd/echo'")
+        broker.restart()
+        worker.wait_err("subscribed", 2)
+        self.relay("a", broker.uri(), [], has_health=False)
+        self.assertEqual(self.call(*send, "--wait"), "hi")
 
     def test_message_that_paho_refuses_does_not_block_others(self):
         broker = self.broker()

@@ -201,6 +201,33 @@ class Rules(test_remote.Verbs):
         self.assertEqual(self.wait(55), ["beep"])
         self.assertEqual(self.wait(5), ["open"])
 
+    def test_quiet_gateway_gets_a_lost_command_again(self):
+        self.begin()
+        self.assertEqual(self.wait(55), [])
+        self.assertEqual(self.sql("SELECT sends FROM postbag_command"
+                                  " WHERE id = 'add1'"), [4])
+        self.assert_order_is_kept()
+
+    def test_absent_gateway_without_a_last_will_gets_only_four_sends(self):
+        self.receive(message(1))
+        self.queue("beep")
+        self.wait(1000)
+        self.queue("open")
+        self.wait(100)
+        self.assertEqual(self.sql("SELECT sends FROM postbag_command"
+                                  " ORDER BY number"), [4, 0])
+
+    def test_gateway_without_a_last_will_that_is_there_is_not_blocked(self):
+        self.begin()
+        self.assertEqual(self.wait(200, message(2)), ["revoke"])
+
+    def test_workers_outage_does_not_count_without_a_last_will(self):
+        self.receive(message(1))
+        self.queue("beep", "open")
+        self.assertEqual(self.sent(), ["beep"])
+        pass_time(self.db, 600)
+        self.assertEqual(self.wait(5), [])
+
     def test_workers_outage_does_not_count(self):
         self.begin(health())
         pass_time(self.db, 600)

@@ -11,13 +11,17 @@ from ..db.database import Database
 from ..protocol import remote
 
 TIMEOUT_MS = 60_000
-# Without health reports, each resend needs a sign of life. So these sends show
-# that such a gateway is there, although it has no last will. That matters only
-# if an unsent command would be overtaken, since the broker keeps the order.
-LEAST_SENDS = 3
-# The last three of these sends have each followed a sign of life. That ends
-# the wait for a gateway that never stays for a minute, or answers no probe.
-MOST_SENDS = 7
+# The broker can lose a command for a gateway that has nothing to say. Each send
+# beyond these needs a sign of life.
+SENDS_WITHOUT_CONTACT = 4
+LEAST_SENDS = 3  # These show that a worker has run during the minute.
+# A gateway without health reports has no last will, so these sends must show
+# that it is there. That matters only if an unsent command would be overtaken,
+# since the broker keeps the order.
+SENDS_WITHOUT_WILL = SENDS_WITHOUT_CONTACT + 2
+# These end the wait for a gateway that never stays for a minute, or answers no
+# probe.
+MOST_SENDS = SENDS_WITHOUT_CONTACT + 3
 PROBE = "inspect"
 PROMPT_MS = 15_000  # A later answer to a probe may follow an outage.
 STEP_PROBES = 200
@@ -26,8 +30,10 @@ STEP_PROBES = 200
 KEYLESS = """SELECT 1 FROM postbag_command AS n
   WHERE n.gateway = c.gateway AND n.state = 'waiting' AND n.key IS NULL"""
 IS_OVERDUE = f"""c.first_sent_ms <= {{now}} - {TIMEOUT_MS}
-  AND (c.sends >= {LEAST_SENDS} OR health IS NULL AND NOT EXISTS ({KEYLESS}
-    AND n.name = coalesce(c.key, c.name) AND n.sends = 0))
+  AND c.sends >= {LEAST_SENDS}
+  AND (health IS NOT NULL OR c.sends >= {SENDS_WITHOUT_WILL}
+    OR NOT EXISTS ({KEYLESS}
+      AND n.name = coalesce(c.key, c.name) AND n.sends = 0))
   AND NOT EXISTS (SELECT 1 FROM postbag_return AS r
     WHERE r.gateway = g.number AND returned_ms > {{now}} - {TIMEOUT_MS})"""
 NEEDS_PROBE = f"""EXISTS (SELECT 1 FROM postbag_inbox_mark AS m
