@@ -140,6 +140,36 @@ static int find_next(struct db *db, const struct purge *p, int lane,
         SQL_TO(last), SQL_TO(found));
 }
 
+/* The log also has the rows that were held or dropped instead of delivered. */
+/* clang-format off */
+#define COUNT_DELIVERED(in_lane) \
+    "SELECT count(*) FROM outbox o WHERE seq > ?1 AND seq <= ?2" in_lane \
+    " AND EXISTS (SELECT 1 FROM outbox_dest d" \
+    "  WHERE NOT " POSTBAG__ROW_IS_PASSED \
+    "  AND NOT EXISTS (SELECT 1 FROM outbox_held h" \
+    "   WHERE h.dest = d.name AND h.seq = o.seq)" \
+    "  AND NOT " POSTBAG__ROW_IS_LOST_FOR("d.name") ")"
+/* clang-format on */
+
+/* Adds the lane's rows up to the seq `upto` that reached any destination. */
+static int count_delivered(
+    struct db *db, struct purge *p, int lane, int64_t upto)
+{
+    int64_t rows = 0;
+    int err;
+
+    if (lane == 0)
+        err = SQL_GET(db, COUNT_DELIVERED(" AND priority = 0"),
+            SQL_INT(p->from[lane]), SQL_INT(upto), SQL_TO(&rows));
+    else
+        err =
+            SQL_GET(db, COUNT_DELIVERED(" AND priority > 0 AND priority = ?3"),
+                SQL_INT(p->from[lane]), SQL_INT(upto), SQL_INT(lane),
+                SQL_TO(&rows));
+    p->delivered += rows;
+    return err;
+}
+
 /* Deletes the first FEW rows of a lane in (after, upto]. */
 static int delete_few(struct db *db, int lane, int64_t after, int64_t upto)
 {
@@ -216,6 +246,8 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
         limit = last;
         p->more = 1;
     }
+    if (err == POSTBAG_OK && found > 0 && p->is_early)
+        err = count_delivered(db, p, lane, limit);
     if (err == POSTBAG_OK && found > 0)
         err = delete_rows(db, p, lane, limit, found);
     if (err != POSTBAG_OK)
@@ -302,7 +334,7 @@ int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
     int err;
 
     p->awaits_receipts = 0;
-    p->deleted = 0;
+    p->deleted = p->delivered = 0;
     p->more = 0;
     err = find_limits(db, p, now, limits);
     if (err == POSTBAG_OK && p->is_early)

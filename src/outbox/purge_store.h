@@ -43,6 +43,7 @@ struct purge {
     int64_t from[4];
     /* The fields below are the results of the last call. */
     int64_t deleted;
+    int64_t delivered;   /* of those; counted only with is_early */
     int more;            /* call again: more rows may be ready to delete */
     int awaits_receipts; /* call again later: rows are unconfirmed */
 };

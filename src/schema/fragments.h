@@ -110,8 +110,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * No other entry lies within such a range.  So the search can end at the first entry
  * that begins after `o`, and does not read the whole table for each row.
  */
-#define POSTBAG__ROW_IS_LOST \
-    "((SELECT l.lo <= o.seq FROM outbox_lost l WHERE l.dest = ?1" \
+#define POSTBAG__ROW_IS_LOST POSTBAG__ROW_IS_LOST_FOR("?1")
+#define POSTBAG__ROW_IS_LOST_FOR(dest) \
+    "((SELECT l.lo <= o.seq FROM outbox_lost l WHERE l.dest = " dest \
     " AND l.hi >= o.seq AND l.exact AND (l.lo > o.seq" \
     " OR l.reason <> 'limit' AND l.n > l.hi - l.lo) ORDER BY l.hi) IS 1)"
 /* True if the outbox_lost entry `l` lists the row `o` as dropped.  The view
