@@ -11,8 +11,8 @@ from ..db.database import Database
 from ..protocol import remote
 
 TIMEOUT_MS = 60_000
-# The broker can lose a command for a gateway that has nothing to say. Each send
-# beyond these needs a sign of life.
+# The broker can lose a command for a gateway that has nothing to say. Each
+# send beyond these needs a sign of life.
 SENDS_WITHOUT_CONTACT = 4
 LEAST_SENDS = 3  # These show that a worker has run during the minute.
 # A gateway without health reports has no last will, so these sends must show
