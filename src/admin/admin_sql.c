@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "postbag/admin.h"
 #include "schema/meta_keys.h"
+#include "schema/on_demand_sql.h"
 #include "schema/schema.h"
 
 /* The start of a query that returns the CREATE statements of our objects.  The query
@@ -118,6 +119,9 @@ int postbag_admin_init_sql(uint32_t max_payload,
         err = postbag__schema_ensure(&out.model, max_payload);
     if (err == POSTBAG_OK)
         err = emit_precondition(&out);
+    /* An outbox is complete without this table, so the precondition omits it. */
+    if (err == POSTBAG_OK)
+        err = postbag__exec(&out.model, CREATE_INBOX_ORIGIN);
     if (err == POSTBAG_OK)
         err = emit_definitions(&out);
     if (err == POSTBAG_OK)
