@@ -15,7 +15,7 @@
 #include "postbag/inbox.h"
 #include "schema/meta_keys.h"
 
-enum { MOST_LISTED = 10, MOST_ARRIVED_BYTES = 4096 };
+enum { MOST_LISTED = 10 };
 
 struct request {
     struct postbag_admin *admin;
@@ -40,21 +40,6 @@ static int take_reply(struct request *r, struct stmt *s, int err)
         err = postbag__fail(&r->dest.db->fault, POSTBAG_ETOOBIG,
             "the reply exceeds max_payload");
     postbag__finish(s);
-    return err;
-}
-
-/* The size includes the NUL. */
-static int get_longest_reply(struct request *r, size_t *size_out)
-{
-    int64_t max_payload = 0;
-    int err = SQL_GET(r->dest.db,
-        "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
-        SQL_TO(&max_payload));
-
-    if (err == POSTBAG_OK)
-        *size_out =
-            (size_t)lesser(POSTBAG_ANSWER_SIZE - 1, greater(max_payload, 0)) +
-            1;
     return err;
 }
 
@@ -114,12 +99,17 @@ static int describe(struct request *r, const struct postbag_status *n, int most)
 static int inspect(struct request *r)
 {
     struct postbag_status status = {.struct_size = sizeof(status)};
+    int64_t max_payload = 0;
     int err = postbag_admin_status(r->admin, r->dest.name, &status);
 
     if (err == POSTBAG_OK)
-        err = get_longest_reply(r, &r->size);
+        err = SQL_GET(r->dest.db,
+            "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
+            SQL_TO(&max_payload));
     if (err != POSTBAG_OK)
         return err;
+    r->size =
+        (size_t)lesser(POSTBAG_ANSWER_SIZE - 1, greater(max_payload, 0)) + 1;
     for (int most = MOST_LISTED;; most /= 2) {
         err = describe(r, &status, most);
         if (err != POSTBAG_ETOOBIG || most == 0)
@@ -209,11 +199,8 @@ static int withdraw(struct request *r)
         [WITHDRAWAL_CHANGED] = "unknown\",\"reason\":\"changed",
         [WITHDRAWAL_PRUNED] = "unknown\",\"reason\":\"pruned",
         [WITHDRAWAL_UNCERTAIN] = "unknown\",\"reason\":\"identity"};
-    char arrived[MOST_ARRIVED_BYTES] = "";
-    size_t longest = 0;
     const struct withdrawal w = {r->dest.name, r->source, r->json,
-        postbag__moment_now(r->admin->port, r->admin->boot), arrived,
-        sizeof(arrived)};
+        postbag__moment_now(r->admin->port, r->admin->boot)};
     /* The inbox would store a longer id as a hash. */
     int result = SQL_FIND(r->dest.db,
         "SELECT 1 FROM json_each(?1) WHERE key = 'id' AND ?2 <> ''"
@@ -224,15 +211,9 @@ static int withdraw(struct request *r)
     if (result == 0)
         return postbag__fail(&r->dest.db->fault, POSTBAG_EINVAL,
             "withdraw needs a source, and a command's id, topic and mark");
-    if (result < 0 || (result = get_longest_reply(r, &longest)) < 0 ||
-        (result = postbag__withdraw(r->dest.db, &w)) < 0)
+    if (result < 0 || (result = postbag__withdraw(r->dest.db, &w)) < 0)
         return result;
-    if (arrived[0] == '\0' ||
-        (size_t)snprintf(r->reply, r->size,
-            "{\"command\":\"withdrawn\",\"arrived\":%s,\"time_ms\":%lld}",
-            arrived, (long long)w.now.wall_ms) >= longest)
-        (void)snprintf(
-            r->reply, r->size, "{\"command\":\"%s\"}", replies[result]);
+    (void)snprintf(r->reply, r->size, "{\"command\":\"%s\"}", replies[result]);
     return POSTBAG_OK;
 }
 

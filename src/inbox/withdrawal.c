@@ -3,7 +3,6 @@
  * otherwise the verdict or an error. */
 #include "inbox/withdrawal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/topicfilter.h"
@@ -14,7 +13,6 @@
 
 /* This bounds the time for which a request holds the write lock. */
 enum { MOST_ARRIVALS = 10000 };
-enum { WITHDRAWALS_PER_LIST = 8 };
 
 #define GIVEN(name) "json_extract(?1, '$." name "')"
 /* The column `error` would prove nothing, since a handler can set it.  Release 0.11.0
@@ -158,31 +156,6 @@ static int add_row(struct db *db, const struct withdrawal *w)
     /* clang-format on */
 }
 
-/* An id that is not a text never equals a command's. */
-static int list_arrivals(
-    struct db *db, const struct withdrawal *w, const struct since *since)
-{
-    struct stmt s;
-    /* clang-format off */
-    int found = SQL_SELECT(db, &s,
-        "SELECT (SELECT json_group_array(DISTINCT id) FROM main.inbox"
-        "  WHERE arrival > ?3 AND typeof(id) = 'text' AND NOT " IS_WITHDRAWN
-        "  AND (topic = " GIVEN("topic")
-        "   OR +source = ?2 AND consumer <> '" REQUEST_CONSUMER "'))"
-        " WHERE (SELECT count(*) FROM main.inbox"
-        "  WHERE arrival > ?3 AND " IS_WITHDRAWN ") % ?4 = ?4 - 1",
-        SQL_TEXT(w->json), SQL_TEXT(w->source), SQL_INT(since->arrival),
-        SQL_INT(WITHDRAWALS_PER_LIST));
-    /* clang-format on */
-    const char *list = found == 1 ? postbag__col_string(&s, 0) : "";
-
-    if ((size_t)snprintf(w->arrived, w->arrived_size, "%s", list) >=
-        w->arrived_size)
-        w->arrived[0] = '\0';
-    postbag__finish(&s);
-    return found < 0 ? found : POSTBAG_OK;
-}
-
 int postbag__withdraw(struct db *db, const struct withdrawal *w)
 {
     struct since since = {0};
@@ -203,8 +176,6 @@ int postbag__withdraw(struct db *db, const struct withdrawal *w)
         verdict = check_ids(db, w, &since, runs);
     if (verdict == WITHDRAWAL_DONE)
         verdict = check_other_relays(db, w, &since);
-    if (verdict == WITHDRAWAL_DONE)
-        verdict = list_arrivals(db, w, &since);
     if (verdict == WITHDRAWAL_DONE)
         return postbag__db_end(db, add_row(db, w));
     postbag__rollback(db);

@@ -31,12 +31,6 @@
  * 5. It cannot run later.  One synced transaction makes these tests and stores the
  *    id as withdrawn.  The receiver refuses that id for every consumer.
  *
- * Steps 1 to 4 also hold for every other id on the topic that has no row since the
- * mark.  So a list of those rows lets the server settle a backlog of commands whose
- * deadlines have passed by this gateway's clock, which then takes the place of step 5.
- * Only every eighth withdrawal since a mark has that list, because it costs bytes, and
- * single commands do not need it.
- *
  * Nothing here can notice a disk that goes back in time within the mark's run, or a
  * second board under the same name.  A withdrawal lasts as long as its row.
  */
@@ -59,10 +53,6 @@ struct withdrawal {
     const char *dest, *source;
     const char *json; /* an object with the texts `id`, `topic` and `mark` */
     struct moment now;
-    /* After WITHDRAWAL_DONE, this has the JSON array of the ids that have arrived
-     * since the mark, or "".  A list that does not fit is left out. */
-    char *arrived;
-    size_t arrived_size;
 };
 
 /* Uses a transaction of its own, and writes only for WITHDRAWAL_DONE.  Returns the

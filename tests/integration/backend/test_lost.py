@@ -112,31 +112,6 @@ class Rules(stalls.Case):
         self.wait_state("printed", "answered")
         self.assertEqual(self.ran(), ["printed"])
 
-    def test_backlog_of_a_backup_costs_few_withdrawals(self):
-        board = self.gateway
-        self.stop_workers()
-        for command in "printed", *map(str, range(300)):
-            self.insert(board, command)
-        self.back_up()
-        self.sql("DELETE FROM postbag_command WHERE id <> 'printed'")
-        self.start_workers()
-        self.wait_state("printed", "answered")
-        rig.wait_for(board.is_confirmed, "the receipt", interval=0.1)
-        self.stop_workers()
-        board.relay.end()
-        self.restore()
-        self.sql("UPDATE postbag_command SET expires_ms = created_ms + 1")
-        self.sql("DELETE FROM postbag_deadline")
-        self.start_workers()
-        board.start()
-        self.wait_state("printed", "unknown", "has reached the gateway")
-        self.wait(lambda: self.sql("SELECT id FROM postbag_command WHERE state"
-                                   " <> 'expired'") == [("printed",)],
-                  "the others expire")
-        self.assertLessEqual(len(board.sql(
-            "SELECT id FROM inbox WHERE topic LIKE '%/withdraw'")), 50)
-        self.assertEqual(self.ran(), ["printed"])
-
 
 class Sqlite(Rules):
     pass

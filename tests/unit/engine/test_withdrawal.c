@@ -647,56 +647,6 @@ CASE(test_relay_stores_no_run_for_which_the_file_cannot_grow)
     assert_int_equal(strlen(reported), 6);
 }
 
-/* Returns the reply to the last of eight withdrawals. */
-static const char *withdraw_eight(struct engine_fixture *d, char letter)
-{
-    char id[] = {letter, '1', '\0'};
-
-    for (; id[1] < '8'; id[1]++)
-        assert_string_equal(withdraw(d, id), WITHDRAWN);
-    return withdraw(d, id);
-}
-
-static void expect_list(struct engine_fixture *d, char letter, const char *list)
-{
-    char reply[128];
-
-    (void)snprintf(reply, sizeof(reply),
-        "{\"command\":\"withdrawn\",\"arrived\":%s,\"time_ms\":%lld}", list,
-        (long long)d->sim.wall_ms);
-    assert_string_equal(withdraw_eight(d, letter), reply);
-}
-
-CASE(test_every_eighth_withdrawal_lists_the_arrivals_since_the_mark)
-{
-    start(d);
-    arrive(d, "before");
-    await_report(d);
-    note_mark();
-    expect_list(d, 'a', "[]");
-    arrive(d, "a\"b");
-    expect_list(d, 'b', "[\"a\\\"b\"]");
-}
-
-CASE(test_list_that_does_not_fit_is_left_out)
-{
-    char id[64];
-
-    start_and_mark(d);
-    for (int i = 0; i < 70; i++) {
-        (void)snprintf(id, sizeof(id), "%060d", i);
-        arrive(d, id);
-    }
-    assert_string_equal(withdraw_eight(d, 'a'), WITHDRAWN);
-    await_report(d);
-    note_mark();
-    id[0] = 'n';
-    arrive(d, id);
-    sql_run(d->t.app,
-        "UPDATE outbox_meta SET value = 90 WHERE key = 'max_payload'");
-    assert_string_equal(withdraw_eight(d, 'b'), WITHDRAWN);
-}
-
 CASE(test_bad_arguments_are_refused)
 {
     static const char *const bad[] = {"{}", "{\"id\":\"x\"}",
