@@ -129,6 +129,7 @@ class Short(Case):
                 BROKER=self.mosquitto.uri(), DB=self.url, HANDLER="",
                 PASSWORD_FILE="password", LISTEN=str(self.port), NAME="lost",
                 LOG_LEVEL="warning", OBSERVE="0", PORT="tcp://x").items()}
+        self.call("init", "--db", self.url)
         worker = self.keep(rig.Process(
             self.folder, "worker", [*PROGRAM, "run", "--name=won"], options))
         self.wait_probe(200)
