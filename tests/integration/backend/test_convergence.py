@@ -46,13 +46,11 @@ class Gateway:
     def start(self):
         self.kill()
         ini = f"{self.name}.ini"
-        is_old = self.case.source != backend.ROOT
         programs = [[Path(rig.COMMAND).with_name("postbag_example_settings"),
                      ini]] if self.kind == "c" else [
             [rig.COMMAND, "relay", "--config", ini],
             [sys.executable if self.kind == "py" else "node",
-             self.case.source / EXAMPLES / f"settings.{self.kind}",
-             *([self.db, self.name] if is_old else [ini])]]
+             self.case.source / EXAMPLES / f"settings.{self.kind}", ini]]
         clients = {"PYTHONPATH": f"{self.case.source}/port/python",
                    "PATH": f"{Path(rig.COMMAND).parent}:{os.environ['PATH']}",
                    "NODE_PATH": f"{self.case.source}/port/node:{MODULES}"}
@@ -171,7 +169,7 @@ class Mix(workers.Case):
         self.gateways[0].start()
         self.set("gw2", "label", "set during the rollback")
         self.wait_count("postbag_command WHERE state = 'answered'", 2)
-        self.wait_count("postbag_message WHERE topic LIKE '%/res/backend'", 1)
+        self.wait_converged()
         self.assertEqual(worker.end(), 0)
         self.worker("--alone")
         self.wait_converged()
