@@ -33,7 +33,7 @@ class WrongClock(test_command.Case):
                 "FAKETIME_DONT_FAKE_MONOTONIC": "1"}))
         # If it were killed, it would leave faketime's files in /dev/shm.
         self.addCleanup(self.gateway.end)
-        self.gateway.wait_err("subscribed")
+        self.gateway.wait_err("inbound link: subscribed")
         self.sent = 0
 
     def outcome(self, left_s):
