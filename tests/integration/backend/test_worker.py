@@ -35,7 +35,7 @@ class Short(workers.Case):
         worker.signal(signal.SIGTERM)
         worker.resume()
         self.assertEqual(worker.popen.wait(rig.WAIT_S), 0)
-        self.assertEqual(self.count("effect"), count)
+        self.assertEqual(self.count("effect"), count, worker.err())
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
 
