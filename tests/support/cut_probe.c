@@ -46,7 +46,10 @@ static void count_step(void)
  * locks. */
 static void copy_out(int fd)
 {
-    char link[32], path[4000], synced[sizeof(path) + 8], bytes[4096];
+    char link[32];
+    char path[4000];
+    char synced[sizeof(path) + 8];
+    char bytes[4096];
     FILE *copy = fopen("copying", "wb");
     ssize_t len;
 
