@@ -10,11 +10,11 @@
 
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
-#include "inbox/origin_store.h"
 #include "inbox/retained.h"
 
 enum {
     BATCH_ROWS = 64,
+    ORIGIN_ROWS = 1024, /* a batch also meets those that 0.11.0 has left */
     BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
     INTERVAL_US = 10 * 1000 * 1000,
     AT_LIMIT_INTERVAL_US = 1000 * 1000,
@@ -103,6 +103,20 @@ static int delete_excess(struct db *db, const struct range *r,
         SQL_INT(sweep->forgotten));
 }
 
+/* Deletes the origins of purged commands, unless a kept reply still needs them. */
+static int delete_origins(struct db *db, const struct range *r)
+{
+    if (!postbag__has_column(db, "inbox_origin", "dest") ||
+        !postbag__has_column(db, "inbox_reply", "arrival"))
+        return POSTBAG_OK;
+    return SQL_RUN(db,
+        "DELETE FROM main.inbox_origin WHERE arrival IN (SELECT arrival"
+        " FROM main.inbox_origin o WHERE arrival > ?1 AND arrival <= ?2"
+        " AND NOT EXISTS (SELECT 1 FROM main.inbox WHERE arrival = o.arrival)"
+        " AND arrival NOT IN (SELECT arrival FROM main.inbox_reply) LIMIT ?3)",
+        SQL_INT(r->from), SQL_INT(r->to), SQL_INT(ORIGIN_ROWS));
+}
+
 static int purge_range(struct db *db, const struct range *r,
     const struct inbox_purge *p, struct inbox_sweep *sweep,
     int64_t *deleted_out)
@@ -124,7 +138,7 @@ static int purge_range(struct db *db, const struct range *r,
     if (err == POSTBAG_OK && sweep->excess > 0)
         err = delete_excess(db, r, p, sweep);
     if (err == POSTBAG_OK)
-        err = postbag__origins_purge(db, r->from, r->to);
+        err = delete_origins(db, r);
     err = postbag__db_end(db, err);
     if (err == POSTBAG_OK)
         *deleted_out = deleted + sweep->forgotten;

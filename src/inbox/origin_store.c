@@ -6,14 +6,6 @@
 
 #define HAS_SEVERAL "(SELECT count(*) FROM main.outbox_dest) > 1"
 
-/* This bounds a transaction that meets the rows which 0.11.0 has left behind. */
-enum { PURGE_ROWS = 1024 };
-
-static int has_table(struct db *db)
-{
-    return postbag__has_column(db, "inbox_origin", "dest");
-}
-
 int postbag__origin_matters(struct db *db, const char *dest)
 {
     return SQL_FIND(db,
@@ -50,22 +42,10 @@ int postbag__origins_select(
     int found = SQL_FIND(db, "SELECT 1 WHERE " HAS_SEVERAL);
 
     *s = (struct stmt){0};
-    if (found != 1 || !has_table(db))
+    if (found != 1 || !postbag__has_column(db, "inbox_origin", "dest"))
         return found < 0 ? found : 0;
     return SQL_SELECT(db, s,
         "SELECT dest FROM main.inbox_origin WHERE arrival = ?1 AND id = ?2"
         " AND EXISTS (SELECT 1 FROM main.outbox_dest WHERE name = dest)",
         SQL_INT(cmd->arrival), SQL_BLOB(cmd->id, cmd->id_len));
-}
-
-int postbag__origins_purge(struct db *db, int64_t from, int64_t to)
-{
-    if (!has_table(db) || !postbag__has_column(db, "inbox_reply", "arrival"))
-        return POSTBAG_OK;
-    return SQL_RUN(db,
-        "DELETE FROM main.inbox_origin WHERE arrival IN (SELECT arrival"
-        " FROM main.inbox_origin o WHERE arrival > ?1 AND arrival <= ?2"
-        " AND NOT EXISTS (SELECT 1 FROM main.inbox WHERE arrival = o.arrival)"
-        " AND arrival NOT IN (SELECT arrival FROM main.inbox_reply) LIMIT ?3)",
-        SQL_INT(from), SQL_INT(to), SQL_INT(PURGE_ROWS));
 }

@@ -10,7 +10,8 @@
  * A row has the command's id beside its arrival number, because 0.11.0 leaves the rows
  * of deleted commands behind, and a repair can free an arrival number.
  *
- * Functions that write do so in the caller's transaction.
+ * Functions that write do so in the caller's transaction.  inbox_retention.c deletes a
+ * row together with its command.
  */
 #ifndef POSTBAG_SRC_ORIGIN_STORE_H
 #define POSTBAG_SRC_ORIGIN_STORE_H
@@ -32,10 +33,5 @@ POSTBAG_CHECK int postbag__origin_add(
  * `s` is on a row, 0 if there is none, or an error.  The caller must finish `s`. */
 POSTBAG_CHECK int postbag__origins_select(
     struct db *db, const struct postbag_command *cmd, struct stmt *s);
-
-/* Deletes the origins of purged commands with an arrival above `from` and up to `to`,
- * unless a kept reply still needs them. */
-POSTBAG_CHECK int postbag__origins_purge(
-    struct db *db, int64_t from, int64_t to);
 
 #endif
