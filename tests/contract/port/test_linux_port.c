@@ -21,6 +21,7 @@
 #include "contract_support.h"
 #include "port_contract.h"
 #include "postbag/linux.h"
+#include "thread_state.h"
 
 #define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
 
@@ -270,25 +271,6 @@ static void queue_up(void *arg)
         return;
     l->order[l->served++] = c->number;
     port->gate_leave(port->ctx, l->gate);
-}
-
-/* Returns a thread's state letter from /proc, such as R or S. */
-static char thread_state(int tid)
-{
-    char path[64];
-    char text[128] = {0};
-    char *after_name;
-    ssize_t got;
-    int fd;
-
-    (void)snprintf(path, sizeof(path), "/proc/self/task/%d/stat", tid);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return '?';
-    got = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
-    after_name = got > 0 ? strrchr(text, ')') : NULL;
-    return after_name != NULL ? after_name[2] : '?';
 }
 
 /* Waits until the thread sleeps in the gate's queue, or has already timed
