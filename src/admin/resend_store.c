@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "inbox/mark.h"
+#include "outbox/fence.h"
 #include "outbox/receipt_store.h"
 #include "schema/meta_keys.h"
 
@@ -73,11 +74,11 @@ static int take_back(const struct dest *d, const int64_t *upto)
             SQL_TEXT(d->name), SQL_INT(i), SQL_INT(upto[i]));
     if (err == POSTBAG_OK)
         err = postbag__runs_skip_epoch(d->db, d->name);
-    if (err != POSTBAG_OK)
+    if (err == POSTBAG_OK)
+        err = postbag__fence(d);
+    if (err != 1)
         return err;
-    return SQL_RUN(d->db,
-        "UPDATE outbox_dest SET epoch = epoch + 1, owner = NULL"
-        " WHERE name = ?1",
+    return SQL_RUN(d->db, "UPDATE outbox_dest SET owner = NULL WHERE name = ?1",
         SQL_TEXT(d->name));
 }
 

@@ -8,6 +8,8 @@
 #include "base/lesser.h"
 #include "base/moment.h"
 #include "db/db.h"
+#include "inbox/mark.h"
+#include "outbox/fence.h"
 #include "outbox/held_store.h"
 #include "outbox/receipt_store.h"
 
@@ -289,21 +291,21 @@ static int jump_lane(struct jump *j, int lane)
     return err;
 }
 
-/* Moves the cursors of the destination d->other.  Its epoch is raised first, so
- * that its relay cannot save the old cursors again.
+/* Moves the cursors of the destination d->other.  Its relay is fenced first, so
+ * that it cannot save the old cursors again.
  *
  * Returns 1 if rows were settled, 0 if not, or an error.  The result is also 0 if
  * the destination has been removed. */
 static int jump(struct jump *j)
 {
-    struct detach *d = j->d;
-    int err = SQL_RUN(d->db,
-        "UPDATE outbox_dest SET epoch = epoch + 1 WHERE name = ?1",
-        SQL_TEXT(d->other));
+    int err = postbag__fence(&j->other);
 
-    if (err != POSTBAG_OK || postbag__changes(d->db) == 0)
+    if (err != 1)
         return err;
-    err = postbag__outbox_load(&j->other, j->lanes);
+    /* Damage to the inbox must not keep the outbox full. */
+    err = postbag__runs_skip_epoch(j->other.db, j->other.name);
+    if (err == POSTBAG_OK || err == POSTBAG_ECORRUPT)
+        err = postbag__outbox_load(&j->other, j->lanes);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = jump_lane(j, i);
     return err == POSTBAG_OK ? j->rows > 0 : err;

@@ -13,8 +13,9 @@
  * already settled.  The other rows wait for both destinations, so a detach
  * would not free them.
  *
- * A detach raises the other destination's epoch, which makes that destination's
- * relay restart from the new cursors.
+ * A detach fences the other destination's relay (outbox/fence.h).  That relay
+ * saves its progress in the lanes that were not moved, and restarts from the new
+ * cursors.
  *
  * This code runs on the engine thread, while the relay holds its lease.
  */

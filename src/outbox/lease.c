@@ -319,6 +319,17 @@ void postbag__lease_lose(struct lease *l, int64_t now_us)
     l->is_unused = !l->follows_crash;
 }
 
+int postbag__lease_follow_detach(struct lease *l)
+{
+    struct lease_row row = {0};
+
+    if (!l->is_owner || read_row(l, &row) != POSTBAG_OK || !row.is_ours ||
+        row.epoch <= l->epoch)
+        return 0;
+    l->epoch = row.epoch;
+    return 1;
+}
+
 int postbag__lease_is_free(struct lease *l)
 {
     struct lease_row row = {0};

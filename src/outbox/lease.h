@@ -98,6 +98,10 @@ POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
 /* Gives up ownership of the lease, after EFENCED or after a failed start.  The next
  * attempt to acquire the lease comes a second later. */
 void postbag__lease_lose(struct lease *l, int64_t now_us);
+/* Call this after EFENCED.  Returns 1 if the database still names this relay as the
+ * owner, which means that a detach has fenced it.  The relay may then write again,
+ * but must first forget what it knew of the lanes that the detach has moved. */
+int postbag__lease_follow_detach(struct lease *l);
 /* Returns 1 if the database names no owner, and 0 if it does or cannot be read. */
 int postbag__lease_is_free(struct lease *l);
 /* Removes this relay as the owner in outbox_dest after it has lost the lease, so

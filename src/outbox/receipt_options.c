@@ -85,3 +85,21 @@ int postbag__receipt_options_write(struct db *db, const char *dest,
         SQL_TEXT(o->rules.profile->name), SQL_INT(o->rules.mqtt_version),
         SQL_INT(o->receipt_s), SQL_INT(o->window), SQL_INT(is_current));
 }
+
+int postbag__receipt_options_skip_epoch(
+    struct db *db, const char *dest, int64_t epoch)
+{
+    if (!postbag__has_receipts(db))
+        return POSTBAG_OK;
+    int err = SQL_RUN(db,
+        "UPDATE outbox_meta SET value = json_set(value, '$.epoch', ?2)"
+        " WHERE key = '" META_RECEIPTS "' || ?1 AND json_valid(value)"
+        " AND NOT EXISTS (SELECT 1 FROM outbox_receipt WHERE dest = ?1"
+        "  AND epoch IS NOT json_extract(value, '$.epoch'))",
+        SQL_TEXT(dest), SQL_INT(epoch));
+
+    if (err != POSTBAG_OK || postbag__changes(db) == 0)
+        return err;
+    return SQL_RUN(db, "UPDATE outbox_receipt SET epoch = ?2 WHERE dest = ?1",
+        SQL_TEXT(dest), SQL_INT(epoch));
+}

@@ -16,9 +16,8 @@ struct receipt_options {
 
 enum {
     RECEIPT_OPTIONS_NONE,
-    /* The stored options may be out of date.  Since they were stored, either a
-     * relay has run without updating them, or detach_after_* has dropped the
-     * destination's backlog. */
+    /* The stored options may be out of date, because a relay has since run without
+     * updating them.  A detach by an older release looks the same. */
     RECEIPT_OPTIONS_STALE,
     RECEIPT_OPTIONS_CURRENT
 };
@@ -47,5 +46,9 @@ POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
  * settings from the database. */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);
+/* Call this after raising the epoch to `epoch` without a new owner.  Current options
+ * then stay current, and stale ones stay stale. */
+POSTBAG_CHECK int postbag__receipt_options_skip_epoch(
+    struct db *db, const char *dest, int64_t epoch);
 
 #endif

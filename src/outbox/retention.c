@@ -189,6 +189,19 @@ int postbag__retention_step(struct retention *r, int64_t now_us)
     return POSTBAG_OK;
 }
 
+int postbag__retention_skip_epoch(
+    struct db *db, const char *dest, int64_t epoch)
+{
+    if (!has_table(db))
+        return POSTBAG_OK;
+    int err = SQL_RUN(db,
+        "UPDATE outbox_retention SET epoch = ?2"
+        " WHERE dest = ?1 AND epoch = ?2 - 1",
+        SQL_TEXT(dest), SQL_INT(epoch));
+
+    return err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
+}
+
 int postbag__retention_forget(struct db *db, const char *dest)
 {
     return has_table(db)

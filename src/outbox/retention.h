@@ -54,6 +54,10 @@ POSTBAG_CHECK int postbag__retention_begin(struct retention *r);
 /* Stores the lease owner's options if they have changed.  Returns OK, EBUSY or
  * EFENCED.  Any other failure is logged and retried, and does not stop the sending. */
 POSTBAG_CHECK int postbag__retention_step(struct retention *r, int64_t now_us);
+/* Call this after raising the epoch to `epoch` without a new owner, so that the
+ * destination's row does not look outdated. */
+POSTBAG_CHECK int postbag__retention_skip_epoch(
+    struct db *db, const char *dest, int64_t epoch);
 /* Deletes a destination's options, in the caller's transaction. */
 POSTBAG_CHECK int postbag__retention_forget(struct db *db, const char *dest);
 

@@ -64,6 +64,9 @@ int postbag__sender_store_source(struct sender *s);
 /* Call this after acquiring the lease.  The sender continues at the saved
  * cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);
+/* Call this after EFENCED, when nothing is in flight, and then give up the lease.  If
+ * the cause was a detach, it saves the deliveries that would otherwise be repeated. */
+POSTBAG_CHECK int postbag__sender_save_after_detach(struct sender *s);
 /* Call this after losing the lease.  The sender forgets what it knows of the
  * log. */
 void postbag__sender_abandon(struct sender *s);
