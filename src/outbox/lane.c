@@ -2,6 +2,7 @@
 /* Implements lane.h.  It does no I/O, and only the engine's thread uses it. */
 #include "outbox/lane.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -141,6 +142,24 @@ static int is_dropped(const struct entry *e)
            e->outcome == OUTCOME_DISCARDED;
 }
 
+static int extends_lost(
+    const struct lane_gain *g, const struct entry *e, enum outcome why)
+{
+    int last = g->lost_count - 1;
+
+    return last >= 0 && g->lost[last].hi + 1 == e->seq &&
+           g->lost_as[last] == why;
+}
+
+static void count_dropped(struct lane_gain *g, const struct entry *e)
+{
+    if (!extends_lost(g, e, (enum outcome)e->outcome)) {
+        assert(g->lost_count < POSTBAG__LOST_RANGES);
+        g->lost_as[g->lost_count++] = e->outcome;
+    }
+    count_lost(&g->lost[g->lost_count - 1], e);
+}
+
 static void count_gain(struct lane *l, const struct entry *e)
 {
     if (e->outcome == OUTCOME_GONE)
@@ -150,10 +169,8 @@ static void count_gain(struct lane *l, const struct entry *e)
     l->gain.delivered += e->outcome == OUTCOME_DELIVERED;
     l->gain.passed += e->outcome == OUTCOME_PASSED;
     l->gain.dropped += is_dropped(e) || e->outcome == OUTCOME_REPLACED;
-    if (is_dropped(e)) {
-        l->gain.lost_as = (enum outcome)e->outcome;
-        count_lost(&l->gain.lost, e);
-    }
+    if (is_dropped(e))
+        count_dropped(&l->gain, e);
     if (e->outcome == OUTCOME_REPLACED)
         count_replaced(l, e);
 }
@@ -186,13 +203,11 @@ void postbag__lane_settle(struct lane *l, struct entry *e, enum outcome outcome)
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why)
 {
-    const struct lost *last = &l->gain.lost;
-
     if (e != postbag__lane_at(l, 0))
         return 0;
-    if (last->n == 0)
+    if (l->gain.lost_count < POSTBAG__LOST_RANGES)
         return 1;
-    return last->hi + 1 == e->seq && l->gain.lost_as == why ? 1 : -1;
+    return extends_lost(&l->gain, e, why) ? 1 : -1;
 }
 
 void postbag__lane_reconsider(struct lane *l)

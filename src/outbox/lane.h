@@ -23,6 +23,9 @@
 enum { POSTBAG__LANES = 4 };
 /* How many ranges of coalesced rows a lane can record between two cursor saves. */
 enum { POSTBAG__LANE_RANGES = 16 };
+/* The same for expired, damaged and discarded rows.  Each needs an exact range, so the
+ * cursor is saved when they are used up. */
+enum { POSTBAG__LOST_RANGES = 32 };
 enum entry_state {
     ENTRY_READY,
     ENTRY_FLYING,
@@ -94,10 +97,10 @@ struct lost {
 /* Counts the rows that the cursor has moved past since its last save. */
 struct lane_gain {
     int64_t rows, bytes, delivered, passed, dropped;
-    /* The rows that were dropped as expired, damaged or discarded.  A lane can
-     * record only one such range between two saves of its cursor. */
-    struct lost lost;
-    enum outcome lost_as;
+    /* The rows that were dropped as expired, damaged or discarded. */
+    struct lost lost[POSTBAG__LOST_RANGES];
+    uint8_t lost_as[POSTBAG__LOST_RANGES]; /* each range's enum outcome */
+    int lost_count;
     /* The ranges of rows that coalescing has replaced.  Once the array is full,
      * further rows extend its last range.  That range may then include rows that
      * were not replaced. */
@@ -145,14 +148,14 @@ void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
 /* Checks whether the entry can be dropped for the reason `why`.
  *
- * A lane records its expired, damaged or discarded rows as a range.  The rows in a
+ * A lane records its expired, damaged or discarded rows as ranges.  The rows in a
  * range must be consecutive, and must all be dropped for the same reason.  The lane
- * can hold only one such range until its cursor is saved.
+ * can hold only POSTBAG__LOST_RANGES until its cursor is saved.
  *
  * Returns:
  *    1  if the entry can be dropped now;
  *    0  if older rows must be settled first;
- *   -1  if the entry cannot join the range, so the cursor must be saved first. */
+ *   -1  if no range is left for the entry, so the cursor must be saved first. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
 /* Changes every ENTRY_REFUSED entry to ENTRY_READY.  The sender then checks again

@@ -85,12 +85,13 @@ static int64_t time_left_ms(
 
 /* Finds how far the lane's cursor can move over expired or discarded rows at the
  * front of the lane.  Sets *last to the seq of the last such row, or to 0 if there
- * is none.
+ * is none.  Sets *count to the number of rows that the search has passed.
  *
  * One search reads at most LANE_ROWS rows.  If they are all for other destinations,
  * *last is set to the last of them.  The cursor then moves past them, and the next
  * search reaches later rows. */
-static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
+static int find_last(
+    struct expiry *x, int lane, int64_t now_us, int64_t *last, int *count)
 {
     struct ageing found;
     struct stmt s;
@@ -100,7 +101,7 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
     int has_row;
     int err = POSTBAG_OK;
 
-    *last = 0;
+    *last = *count = 0;
     if (lane == 0 && x->bulk_after > after) {
         after = x->bulk_after;
         rows = x->bulk_others;
@@ -117,6 +118,7 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
             left_ms = time_left_ms(x, &found.row, now_us);
         if (left_ms != 0)
             break;
+        ++*count;
         if (found.is_ours || ++rows == LANE_ROWS)
             *last = found.row.seq;
     }
@@ -129,9 +131,7 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         x->bulk_after = has_row == 1 ? found.row.seq - 1 : x->cursor->newest;
         x->bulk_others = rows;
     }
-    if (*last != 0)
-        plan_in(x, now_us, 0);
-    else if (left_ms > 0)
+    if (*last == 0 && left_ms > 0)
         plan_in(x, now_us, left_ms);
     return err;
 }
@@ -168,18 +168,37 @@ static struct entry *head_of(struct lane *l)
     return e != NULL && e->state != ENTRY_FLYING ? e : NULL;
 }
 
+/* Returns 1 if the drop of `count` rows up to `last` should wait for more rows.  Rows
+ * that were put one after another also expire so, and each drop needs a commit to
+ * reserve its rows.  So a lane reserves only as often as its cursor is saved. */
+static int gathers(
+    struct expiry *x, int lane, int64_t last, int count, int64_t now_us)
+{
+    if (last <= x->cursor->lanes[lane].sent_hi ||
+        count >= lesser(x->cursor->save_rows, LANE_ROWS))
+        return 0;
+    if (now_us < x->gather_us[lane]) {
+        plan_in(x, now_us, (x->gather_us[lane] - now_us + 999) / 1000);
+        return 1;
+    }
+    x->gather_us[lane] = now_us + (int64_t)x->ctx->config->ack_delay_ms * 1000;
+    return 0;
+}
+
 static int expire_lane(struct expiry *x, int lane, int64_t now_us)
 {
     struct lane *l = &x->cursor->lanes[lane];
     struct entry *e;
     int64_t last = 0;
+    int count = 0;
     int err;
 
     if (l->count > 0 && head_of(l) == NULL)
         return POSTBAG_OK;
-    err = find_last(x, lane, now_us, &last);
-    if (err != POSTBAG_OK || last == 0)
+    err = find_last(x, lane, now_us, &last, &count);
+    if (err != POSTBAG_OK || last == 0 || gathers(x, lane, last, count, now_us))
         return err;
+    plan_in(x, now_us, 0);
     err = postbag__cursor_reserve(x->cursor, lane, last);
     if (err == POSTBAG_OK)
         err = postbag__cursor_scan(x->cursor, lane, x->held->stats.newest);
@@ -209,7 +228,9 @@ static int expire_held(struct expiry *x, int64_t now_us)
         if (left_ms == 0 &&
             !postbag__held_queue_is_pinned(x->held, row->priority, row->seq))
             expired[count++] = row->seq;
-        plan_in(x, now_us, left_ms > 0 ? left_ms : SOON_MS);
+        /* After a drop, wait a little, so that the next rows share a commit. */
+        plan_in(x, now_us,
+            count > 0 || left_ms == 0 ? greater(left_ms, SOON_MS) : left_ms);
     }
     if (has_row == 1)
         plan_in(x, now_us, SOON_MS);

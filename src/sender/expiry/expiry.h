@@ -57,6 +57,8 @@ struct expiry {
      * held queue.  postbag__expiry_plan stores the sum here, to detect at its next
      * call whether the outbox has changed. */
     uint32_t changes;
+    /* Until this time, a lane's expired rows wait for others to share their commit. */
+    int64_t gather_us[POSTBAG__LANES];
     /* The search for expired held rows continues after this seq. */
     int64_t held_after;
     /* The search for expired bulk rows continues after the seq bulk_after, to avoid

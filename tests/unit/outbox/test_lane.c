@@ -359,26 +359,39 @@ CASE(test_lane_reports_whether_a_key_has_an_older_unsettled_row)
     assert_int_equal(postbag__lane_has_older(l, 2), 0);
 }
 
-/* The lane collects dropped rows in one range, which it later saves as an entry of
- * outbox_lost. An entry has only one reason. So the lane cannot drop an expired
- * row until it has saved its range of damaged rows. */
+/* The lane collects dropped rows in ranges, which it later saves as entries of
+ * outbox_lost. An entry has only one reason. */
 CASE(test_damaged_and_expired_rows_do_not_share_a_range_of_lost_rows)
 {
     for (int64_t seq = 101; seq <= 103; seq++)
         (void)postbag__lane_push(l, seq, 10, 0);
     assert_int_equal(
         postbag__lane_can_drop(l, postbag__lane_at(l, 1), OUTCOME_DAMAGED), 0);
-    assert_int_equal(
-        postbag__lane_can_drop(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED), 1);
     postbag__lane_settle(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED);
-    assert_int_equal(
-        postbag__lane_can_drop(l, postbag__lane_at(l, 0), OUTCOME_EXPIRED), -1);
-    assert_int_equal(
-        postbag__lane_can_drop(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED), 1);
     postbag__lane_settle(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED);
-    assert_int_equal(l->gain.lost.n, 2);
-    assert_int_equal(l->gain.dropped, 2);
-    assert_int_equal(l->gain.lost_as, OUTCOME_DAMAGED);
+    postbag__lane_settle(l, postbag__lane_at(l, 0), OUTCOME_EXPIRED);
+    assert_int_equal(l->gain.dropped, 3);
+    assert_int_equal(l->gain.lost_count, 2);
+    assert_int_equal(l->gain.lost[0].n, 2);
+    assert_int_equal(l->gain.lost_as[0], OUTCOME_DAMAGED);
+    assert_int_equal(l->gain.lost[1].lo, 103);
+    assert_int_equal(l->gain.lost_as[1], OUTCOME_EXPIRED);
+}
+
+CASE(test_lane_without_a_free_range_can_only_extend_its_last_one)
+{
+    int64_t seq = 100;
+
+    for (int i = 0; i < POSTBAG__LOST_RANGES; i++) {
+        struct entry *e = postbag__lane_push(l, seq += 2, 10, 0);
+
+        assert_int_equal(postbag__lane_can_drop(l, e, OUTCOME_EXPIRED), 1);
+        postbag__lane_settle(l, e, OUTCOME_EXPIRED);
+    }
+    struct entry *next = postbag__lane_push(l, seq + 1, 10, 0);
+
+    assert_int_equal(postbag__lane_can_drop(l, next, OUTCOME_EXPIRED), 1);
+    assert_int_equal(postbag__lane_can_drop(l, next, OUTCOME_DAMAGED), -1);
 }
 
 int main(void)
