@@ -86,6 +86,16 @@ int postbag__held_before(const struct dest *d, int64_t seq, uint32_t most)
     return err == POSTBAG_OK ? (int)rows : err;
 }
 
+int postbag__held_select_key(const struct dest *d, struct stmt *s, int64_t seq)
+{
+    return SQL_SELECT(d->db, s,
+        "SELECT seq, state = 'behind' FROM outbox_held"
+        " INDEXED BY outbox_held_key WHERE dest = ?1 AND (key, priority) ="
+        " (SELECT key, priority FROM outbox_held WHERE dest = ?1 AND seq = ?2)"
+        " AND key IS NOT NULL AND state <> 'dead' ORDER BY seq",
+        SQL_TEXT(d->name), SQL_INT(seq));
+}
+
 /* Estimates how many bytes a held row takes in the file beyond its topic and
  * payload.  The result is the average over the 16 newest held rows.
  *
@@ -165,9 +175,9 @@ int postbag__held_reschedule(const struct dest *d, int64_t seq,
 
 /* ---- delivering, dropping and dead-lettering ---- */
 
-/* The columns of a row that was just removed or dead-lettered. */
-#define RETURNING_ROW \
-    " RETURNING key, priority," \
+/* The columns of a row that is being removed or dead-lettered. */
+#define ENDING_ROW \
+    " key, priority," \
     " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay, " \
     "revived"
 enum { KEY, LANE, BYTES, IS_REPLAY, IS_REVIVED };
@@ -198,7 +208,7 @@ int postbag__held_dead_letter(const struct dest *d, int64_t seq,
         "UPDATE outbox_held SET state = 'dead',"
         " attempts = attempts + 1, error = ?3, dead_ms = ?4,"
         " due_boot = iif(revived, NULL, ?5), due_ms = iif(revived, NULL, ?6)"
-        " WHERE dest = ?1 AND seq = ?2" RETURNING_ROW,
+        " WHERE dest = ?1 AND seq = ?2 RETURNING" ENDING_ROW,
         SQL_TEXT(d->name), SQL_INT(seq), SQL_TEXT(printable(text, error)),
         SQL_INT(wall_ms), SQL_DUE(again));
 
@@ -259,15 +269,21 @@ int postbag__held_remove(
 
     if (err != POSTBAG_OK)
         return err;
+    /* A DELETE with RETURNING would stay open during the updates below.  SQLite's
+     * statement journal would then outgrow its memory, and be written to the disk. */
     err = SQL_SELECT(d->db, &row,
-        "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2" RETURNING_ROW,
+        "SELECT" ENDING_ROW " FROM outbox_held WHERE dest = ?1 AND seq = ?2",
         SQL_TEXT(d->name), SQL_INT(seq));
     if (err == 1) {
         err = SQL_RUN(d->db,
-            "UPDATE outbox_cursor SET delivered = delivered + (NOT ?3),"
-            " dropped = dropped + ?3 WHERE dest = ?1 AND lane = ?2",
-            SQL_TEXT(d->name), SQL_INT(postbag__col_i64(&row, LANE)),
-            SQL_INT(loss != NULL));
+            "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2",
+            SQL_TEXT(d->name), SQL_INT(seq));
+        if (err == POSTBAG_OK)
+            err = SQL_RUN(d->db,
+                "UPDATE outbox_cursor SET delivered = delivered + (NOT ?3),"
+                " dropped = dropped + ?3 WHERE dest = ?1 AND lane = ?2",
+                SQL_TEXT(d->name), SQL_INT(postbag__col_i64(&row, LANE)),
+                SQL_INT(loss != NULL));
         if (err == POSTBAG_OK && loss != NULL)
             err = record_drop(d, seq, &row, loss, wall_ms);
         if (err == POSTBAG_OK)

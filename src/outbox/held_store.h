@@ -71,6 +71,11 @@ POSTBAG_CHECK int postbag__held_info(
  * error. */
 POSTBAG_CHECK int postbag__held_before(
     const struct dest *d, int64_t seq, uint32_t most);
+/* Selects the held rows that have the key and lane of the held row `seq`, oldest first
+ * and without dead ones.  The columns are the seq, and whether the state is 'behind'.
+ * Returns like SQL_SELECT. */
+POSTBAG_CHECK int postbag__held_select_key(
+    const struct dest *d, struct stmt *s, int64_t seq);
 
 /* Estimates how many bytes a held row takes in the database file, in addition
  * to its topic and payload.  The estimate is based on the newest held rows. */

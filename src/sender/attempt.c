@@ -7,6 +7,7 @@
 #include "base/lesser.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/held_store.h"
+#include "outbox/outbox_store.h"
 #include "outbox/oversize.h"
 #include "sender/key_order.h"
 #include "sender/retain_order.h"
@@ -38,8 +39,10 @@ static int drop_older_held(struct sender *s, int lane, const struct entry *e)
            1) {
         int err;
 
-        if (postbag__held_queue_is_pinned(&s->held, lane, seq))
+        if (postbag__held_queue_is_pinned(&s->held, lane, seq)) {
+            (void)postbag__held_queue_await(&s->held, lane, e);
             return ATTEMPT_SKIPPED;
+        }
         found = postbag__held_fetch(&s->ctx.dest, seq, &s->ctx.arena, &row);
         err = found == 1
                   ? postbag__held_queue_remove(&s->held, &seq, 1, "coalesced")
@@ -228,9 +231,25 @@ int postbag__attempt_log_row(
 
 /* ---- a held row ---- */
 
-static int drop_held(struct sender *s, int64_t seq, const char *reason)
+/* Once a group of rows has ended, the lane pauses until the group is removed. */
+static int drop_held(
+    struct sender *s, int lane, const struct row *row, const char *reason)
 {
-    int err = postbag__held_queue_remove(&s->held, &seq, 1, reason);
+    int err = postbag__held_queue_end(&s->held,
+        (struct ended_row){.seq = row->seq,
+            .loss = reason,
+            .key = row->key != NULL ? postbag__outbox_hash(row->key) : 0,
+            .lane = (uint8_t)lane});
+
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__held_queue_has_group(&s->held) ? ATTEMPT_END_LANE
+                                                   : ATTEMPT_SETTLED;
+}
+
+static int drop_damaged_held(struct sender *s, int64_t seq)
+{
+    int err = postbag__held_queue_remove(&s->held, &seq, 1, "damaged");
 
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }
@@ -241,7 +260,8 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     int admission;
     int err;
 
-    if (!postbag__receipts_admit(&s->receipts, t->lane, row))
+    if (!postbag__held_queue_may_send(&s->held) ||
+        !postbag__receipts_admit(&s->receipts, t->lane, row))
         return ATTEMPT_END_LANE;
     admission = postbag__retry_admit_held(&s->retry, t, row, &is_alone);
     if (admission > ATTEMPT_PROCEED)
@@ -269,20 +289,20 @@ int postbag__attempt_held_row(
     int is_discarded;
 
     if (row->is_damaged)
-        return drop_held(s, row->seq, "damaged");
+        return drop_damaged_held(s, row->seq);
     if (postbag__held_queue_is_pinned(&s->held, t->lane, row->seq) ||
         postbag__retain_must_wait(&s->flow.window, row))
         return ATTEMPT_SKIPPED;
     is_discarded = expiry_is_discarded(&s->expiry, row->seq);
     if (is_discarded != 0)
         return is_discarded < 0 ? is_discarded
-                                : drop_held(s, row->seq, "discarded");
+                                : drop_held(s, t->lane, row, "discarded");
     if (postbag__expiry_left_ms(&s->expiry, row, t->now_us) == 0)
-        return drop_held(s, row->seq, "ttl");
+        return drop_held(s, t->lane, row, "ttl");
     if (row->coalesces)
         is_replaced = postbag__coalesce_newer_than_held(&s->ctx.dest, row->seq);
     if (is_replaced < 0)
         return is_replaced;
-    return is_replaced ? drop_held(s, row->seq, "coalesced")
+    return is_replaced ? drop_held(s, t->lane, row, "coalesced")
                        : send_held(s, t, row);
 }

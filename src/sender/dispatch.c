@@ -19,8 +19,7 @@ struct pass {
     int is_over;  /* this lane sends no more in this step */
     int has_lost; /* rows that the back end lacks may need a resend */
     int has_held; /* held rows may be due */
-    /* Number of due held rows that this step has tried already. */
-    int64_t held_skip;
+    struct held_walk held;
     /* Held rows that wait for a probe ("parked" rows) may be tried. */
     int has_parked;
     uint32_t at; /* index of the next row to look at in the lane's list */
@@ -152,7 +151,7 @@ static int ends_lane(int result)
 static int try_held(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
-    int found = postbag__held_queue_next(&s->held, t, p->held_skip, &row);
+    int found = postbag__held_queue_next(&s->held, t, &p->held, &row);
     int result = found; /* A fetch error is returned as it is. */
 
     if (found == 0) {
@@ -161,7 +160,7 @@ static int try_held(struct sender *s, const struct turn *t, struct pass *p)
     }
     if (found == 1 || row.is_damaged)
         result = postbag__attempt_held_row(s, t, &row);
-    p->held_skip += result != ATTEMPT_SETTLED;
+    p->held.skip += !p->held.is_follower && result != ATTEMPT_SETTLED;
     p->is_over = ends_lane(result);
     return result;
 }

@@ -128,6 +128,7 @@ int postbag__held_queue_refresh(struct held_queue *h)
             "WHERE " AWAITS_REQUEUE,
             SQL_TEXT(ctx->dest.name), SQL_INT(INT64_MAX),
             SQL_TO(&h->requeue_ms));
+    h->requeue_ms = greater(h->requeue_ms, h->gather_ms);
     if (err == POSTBAG_OK && h->stats.live > 0)
         err = postbag__held_next_due(&ctx->dest, &now, &h->retry_ms);
     if (err == POSTBAG_OK)
@@ -309,14 +310,18 @@ int postbag__held_queue_add_overtaken(struct held_queue *h)
 
 /* ---- held rows ---- */
 
-/* Returns 1 if the row was sent and its result is not yet stored in
- * outbox_held. */
+static int has_ended(const struct held_queue *h, int64_t seq)
+{
+    for (int i = 0; i < h->ended_count; i++)
+        if (h->ended[i].seq == seq)
+            return 1;
+    return 0;
+}
+
+/* Returns 1 if the row is in flight, or has ended and is still in outbox_held. */
 static int is_unsettled(const struct held_queue *h, int64_t seq)
 {
-    for (int i = 0; i < h->delivered_count; i++)
-        if (h->delivered[i] == seq)
-            return 1;
-    return postbag__window_has_held(h->window, seq);
+    return has_ended(h, seq) || postbag__window_has_held(h->window, seq);
 }
 
 int postbag__held_queue_is_pinned(
@@ -325,16 +330,58 @@ int postbag__held_queue_is_pinned(
     return is_unsettled(h, seq) || seq > h->cursor->lanes[lane].saved;
 }
 
-int postbag__held_queue_next(
-    struct held_queue *h, const struct turn *t, int64_t skip, struct row *out)
+/* Finds the oldest row of the key that has not ended, and sets row->follower to it if
+ * it waits 'behind'.  The table is read anew for each send, because an operator may
+ * have requeued or discarded rows of the key.  Returns 1, 0 or an error. */
+static int find_follower(struct held_queue *h, struct ended_row *row)
+{
+    struct stmt s;
+    int found = postbag__held_select_key(&h->ctx->dest, &s, row->seq);
+
+    while (found == 1 && has_ended(h, postbag__col_i64(&s, 0)))
+        found = postbag__row(&s);
+    if (found == 1)
+        found = postbag__col_i64(&s, 1) != 0;
+    row->follower = found == 1 ? postbag__col_i64(&s, 0) : 0;
+    row->may_have_follower = found != 0;
+    postbag__finish(&s);
+    return found;
+}
+
+int postbag__held_queue_next(struct held_queue *h, const struct turn *t,
+    struct held_walk *walk, struct row *out)
 {
     const struct due now = due_now(h, t->now_us);
     int64_t seq = 0;
-    int found = postbag__held_due(&h->ctx->dest, t->lane, skip, &now, &seq);
+    int found = 0;
 
+    while (found == 0 && walk->ended < h->ended_count) {
+        struct ended_row *row = &h->ended[walk->ended++];
+
+        if (row->lane != t->lane || !row->may_have_follower ||
+            postbag__window_has_held(h->window, row->follower))
+            continue;
+        found = find_follower(h, row);
+        seq = row->follower;
+    }
+    walk->is_follower = found != 0;
+    if (found == 0)
+        found =
+            postbag__held_due(&h->ctx->dest, t->lane, walk->skip, &now, &seq);
     return found == 1
                ? postbag__held_fetch(&h->ctx->dest, seq, &h->ctx->arena, out)
                : found;
+}
+
+int postbag__held_queue_may_send(const struct held_queue *h)
+{
+    const struct window *w = h->window;
+    int rows = h->ended_count;
+
+    /* Without ended rows, the send window alone limits the repeats. */
+    for (uint32_t i = 0; i < w->size && h->ended_count > 0; i++)
+        rows += w->slots[i].used && w->slots[i].is_held;
+    return rows < HELD_GROUP;
 }
 
 int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
@@ -344,6 +391,14 @@ int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
 
     h->retry_ms = greater(h->retry_ms, now.ms + POLL_MS);
     return err;
+}
+
+static void log_loss(struct held_queue *h, const char *loss, int count)
+{
+    if (loss != NULL && strcmp(loss, "ttl") == 0)
+        postbag__delivery_log_count(h->log, LOSS_EXPIRED, count);
+    if (loss != NULL && strcmp(loss, "damaged") == 0)
+        postbag__delivery_log_count(h->log, LOSS_DAMAGED, count);
 }
 
 int postbag__held_queue_remove(
@@ -357,91 +412,150 @@ int postbag__held_queue_remove(
     for (int i = 0; i < count && err == POSTBAG_OK; i++) {
         /* A row that was sent and awaits its result must not be dropped, unless
          * it is damaged. */
-        assert(loss == NULL || strcmp(loss, "damaged") == 0 ||
-               !is_unsettled(h, seqs[i]));
+        assert(strcmp(loss, "damaged") == 0 || !is_unsettled(h, seqs[i]));
         err = postbag__held_remove(&h->ctx->dest, seqs[i], loss, wall_ms);
     }
     err = finish(h, err);
-    if (err != POSTBAG_OK || loss == NULL)
-        return err;
-    if (strcmp(loss, "ttl") == 0)
-        postbag__delivery_log_count(h->log, LOSS_EXPIRED, count);
-    if (strcmp(loss, "damaged") == 0)
-        postbag__delivery_log_count(h->log, LOSS_DAMAGED, count);
-    return POSTBAG_OK;
-}
-
-/* Deletes from outbox_held the rows in h->delivered.  After an error, they stay in
- * h->delivered for the next try.  Deleting a row twice does no harm. */
-static int remove_delivered(struct held_queue *h)
-{
-    int err =
-        postbag__held_queue_remove(h, h->delivered, h->delivered_count, NULL);
-
     if (err == POSTBAG_OK)
-        h->delivered_count = 0;
-    /* On a full disk, the WAL may still have room to remove a single row. */
-    if (err == POSTBAG_ENOSPC && h->delivered_count > 1 &&
-        postbag__held_queue_remove(
-            h, &h->delivered[h->delivered_count - 1], 1, NULL) == POSTBAG_OK)
-        h->delivered_count--;
+        log_loss(h, loss, count);
     return err;
 }
 
-/* To save commits, delivered rows are collected and removed from outbox_held in
- * groups.  But a row is removed at once in each of these cases:
- * - The queue has at most HELD_FEW rows, not counting dead letters.
- * - Receipts are on.  The relay starts to wait for a row's receipt only after the
- *   row's removal.
- * - Messages are being sent one at a time, to find one that causes disconnects or
- *   crashes.
- * - The collected group is full, and removing it has failed. */
-int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
+/* ---- ended rows ---- */
+
+/* Removes the first `count` ended rows from outbox_held.  After an error, they stay in
+ * h->ended for the next try.  Removing a row twice does no harm. */
+static int remove_first(struct held_queue *h, int count)
 {
-    if (h->stats.live <= HELD_FEW || sender_uses_receipts(h->ctx) ||
-        postbag__flow_isolates(h->cursor->flow) ||
-        (h->delivered_count >= lesser(HELD_GROUP, h->ctx->config->ack_batch) &&
-            remove_delivered(h) != POSTBAG_OK))
-        return postbag__held_queue_remove(h, &seq, 1, NULL);
-    if (h->delivered_count == 0)
-        h->delivered_us = sender_now_us(h->ctx);
-    assert(h->delivered_count < HELD_GROUP);
-    h->delivered[h->delivered_count++] = seq;
+    int64_t wall_ms = sender_wall_ms(h->ctx);
+    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < count && err == POSTBAG_OK; i++)
+        err = postbag__held_remove(
+            &h->ctx->dest, h->ended[i].seq, h->ended[i].loss, wall_ms);
+    err = finish(h, err);
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < count; i++)
+        log_loss(h, h->ended[i].loss, 1);
+    h->ended_count -= count;
+    memmove(
+        h->ended, h->ended + count, (size_t)h->ended_count * sizeof(*h->ended));
+    h->is_awaited &= h->ended_count > 0;
     return POSTBAG_OK;
 }
 
-/* Returns when the delivered rows must be removed from outbox_held.  If nothing
- * is in flight, they are removed at once, because later rows with the same keys
- * may be waiting for that removal. */
+static int remove_ended(struct held_queue *h)
+{
+    int err = remove_first(h, h->ended_count);
+
+    postbag__flow_note_more(h->cursor->flow);
+    /* On a full disk, the WAL may still have room to remove a single row. */
+    if (err == POSTBAG_ENOSPC && h->ended_count > 1)
+        (void)remove_first(h, 1);
+    return err;
+}
+
+/* While messages are sent one at a time, to find one that causes disconnects or
+ * crashes, each row is removed at once. */
+int postbag__held_queue_end(struct held_queue *h, struct ended_row row)
+{
+    int err = h->ended_count == HELD_GROUP ? remove_ended(h) : POSTBAG_OK;
+
+    if (h->ended_count == HELD_GROUP)
+        return err;
+    if (h->ended_count == 0)
+        h->ended_us = sender_now_us(h->ctx);
+    for (int i = 0; i < h->ended_count; i++)
+        if (h->ended[i].follower == row.seq)
+            h->ended[i].may_have_follower = 0;
+    row.may_have_follower = row.key != 0;
+    if (row.may_have_follower)
+        h->retry_ms = 0;
+    h->ended[h->ended_count++] = row;
+    if (!postbag__flow_isolates(h->cursor->flow))
+        return POSTBAG_OK;
+    err = remove_ended(h);
+    h->ended_count -=
+        err != POSTBAG_OK; /* the caller will try this row again */
+    return err;
+}
+
+/* Half a group is enough if it holds up further sends, so that the send window does
+ * not run empty. */
+int postbag__held_queue_has_group(const struct held_queue *h)
+{
+    return h->ended_count >= (int64_t)h->ctx->config->ack_batch ||
+           (h->ended_count >= HELD_GROUP / 2 &&
+               !postbag__held_queue_may_send(h));
+}
+
+int postbag__held_queue_await(
+    struct held_queue *h, int lane, const struct entry *e)
+{
+    for (int i = 0; i < h->ended_count; i++) {
+        const struct ended_row *row = &h->ended[i];
+
+        /* While the key has a follower, `e` must wait for that anyway. */
+        if (row->key != e->key || row->lane != lane || row->follower != 0)
+            continue;
+        if (row->may_have_follower && find_follower(h, &h->ended[i]) != 0)
+            continue;
+        h->is_awaited |= lane > 0 || h->stats.live <= HELD_FEW;
+        return 1;
+    }
+    return 0;
+}
+
+/* If no message is in flight or waits for a rate limit, no further row will join the
+ * group soon. */
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h)
 {
-    int64_t delay_ms = h->window->used == 0 ? 0 : h->ctx->config->ack_delay_ms;
+    int is_idle =
+        h->window->used == 0 && h->cursor->flow->paced_us == INT64_MAX;
 
-    return h->delivered_count == 0 ? INT64_MAX
-                                   : h->delivered_us + delay_ms * 1000;
+    if (h->ended_count == 0)
+        return INT64_MAX;
+    if (is_idle || h->is_awaited || postbag__held_queue_has_group(h))
+        return h->ended_us;
+    return h->ended_us + (int64_t)h->ctx->config->ack_delay_ms * 1000;
 }
 
 int postbag__held_queue_save(struct held_queue *h, int64_t now_us, int force)
 {
-    if (h->delivered_count == 0 ||
+    if (h->ended_count == 0 ||
         (!force && now_us < postbag__held_queue_save_deadline(h)))
         return POSTBAG_OK;
-    postbag__flow_note_more(h->cursor->flow);
-    return remove_delivered(h);
+    return remove_ended(h);
+}
+
+int postbag__held_queue_save_row(struct held_queue *h, int64_t seq)
+{
+    for (int i = 0; i < h->ended_count; i++)
+        if (h->ended[i].seq == seq || h->ended[i].follower == seq)
+            return remove_ended(h);
+    return POSTBAG_OK;
 }
 
 void postbag__held_queue_abandon(struct held_queue *h)
 {
-    h->delivered_count = 0;
+    h->ended_count = h->is_awaited = 0;
 }
 
+/* ---- failed rows ---- */
+
+/* The table must release a follower first, or the release would clear its retry time. */
 int postbag__held_queue_reschedule(struct held_queue *h, int64_t seq,
     const struct due *due, const char *error, enum attempts attempts)
 {
     const struct due later =
         sender_due_in(h->ctx, h->ctx->config->retry_cap_ms);
-    int err = postbag__lease_begin(h->ctx->lease, sync_for(error));
+    int err = postbag__held_queue_save_row(h, seq);
 
+    if (err == POSTBAG_OK)
+        err = postbag__lease_begin(h->ctx->lease, sync_for(error));
     if (err != POSTBAG_OK)
         return err;
     return finish(h, postbag__held_reschedule(&h->ctx->dest, seq,
@@ -453,8 +567,10 @@ int postbag__held_queue_dead_letter(
 {
     struct sender_context *ctx = h->ctx;
     struct due due;
-    int err = postbag__lease_begin(ctx->lease, DB_FULL);
+    int err = postbag__held_queue_save_row(h, seq);
 
+    if (err == POSTBAG_OK)
+        err = postbag__lease_begin(ctx->lease, DB_FULL);
     if (err != POSTBAG_OK)
         return err;
     err = postbag__held_dead_letter(&ctx->dest, seq, error, sender_wall_ms(ctx),
@@ -500,6 +616,7 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 {
     struct sender_context *ctx = h->ctx;
     int64_t room = (int64_t)h->limit.max_rows / 8 * 7 - h->stats.live;
+    int64_t most = greater(1, lesser(room, REQUEUE_ROWS));
     int64_t count;
     int err;
 
@@ -512,9 +629,11 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
         REQUEUE " WHERE dest = ?1 AND seq IN (SELECT seq FROM outbox_held"
                 "  WHERE " AWAITS_REQUEUE
                 " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)",
-        SQL_TEXT(ctx->dest.name), SQL_INT(now_us / 1000),
-        SQL_INT(greater(1, lesser(room, REQUEUE_ROWS))));
+        SQL_TEXT(ctx->dest.name), SQL_INT(now_us / 1000), SQL_INT(most));
     count = postbag__changes(ctx->db);
+    /* Rows that died one after another also come due so.  Let the next ones gather. */
+    if (err == POSTBAG_OK && count < most)
+        h->gather_ms = now_us / 1000 + ctx->config->ack_delay_ms;
     err = finish(h, err);
     if (err == POSTBAG_OK)
         postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,

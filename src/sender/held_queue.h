@@ -5,11 +5,16 @@
  * an older row of its key, or is a dead letter.  A message that an operator replays
  * is a held row too.  When the queue is full, new messages stay in the log.
  *
- * When a held row is delivered, dropped or made dead, the same transaction releases
- * the next row of its key (outbox/held_store.c).  The transaction is synced
- * (DB_FULL), so that a power cut cannot undo it after the released row has been
- * sent.  The next row is chosen by seq, not by the order in which the rows were
- * held.  The two orders can differ after a crash.
+ * When a held row is removed or made dead, the same transaction releases the next row
+ * of its key (outbox/held_store.c).  The transaction is synced (DB_FULL), so that a
+ * power cut cannot undo it after a newer row of the log has been sent.  The next row is
+ * chosen by seq, not by the order in which the rows were held.  The two orders can
+ * differ after a crash.
+ *
+ * A delivered or dropped row has *ended*.  To save commits, ended rows are removed in
+ * groups.  Meanwhile the next held row of the key, the *follower*, may be sent although
+ * its state is still 'behind'.  Ended rows are removed oldest first.  So after a crash
+ * the key repeats from some row onwards and skips none, as it does in the log.
  *
  * struct held_queue caches the table's state.  That state is read again
  * ("refreshed") after each commit.
@@ -20,10 +25,28 @@
 #include "sender/cursor.h"
 #include "sender/held_limit.h"
 
-/* A commit that adds or removes just one held row writes about five pages.  To
- * write less, a queue of more than HELD_FEW rows adds and removes its rows in
- * groups.  HELD_GROUP is the approximate number of rows in such a commit. */
+/* A commit that adds or removes just one held row writes about five pages.  To write
+ * less, rows are removed in groups, and a queue of more than HELD_FEW rows also adds
+ * them in groups.  HELD_GROUP is the approximate number of rows in such a commit. */
 enum { HELD_GROUP = 64 };
+
+/* A row that has ended, but is still in the table. */
+struct ended_row {
+    int64_t seq;
+    int64_t
+        follower; /* its seq, once the follower has been offered for sending */
+    const char *loss; /* the reason for outbox_lost, or NULL if delivered */
+    uint32_t key;     /* a hash of the key, or 0 */
+    uint8_t lane;
+    uint8_t may_have_follower;
+};
+
+/* One lane's progress through its held rows in one step.  It starts zeroed. */
+struct held_walk {
+    int ended;       /* how many ended rows were searched for a follower */
+    int64_t skip;    /* how many due rows were tried, and are still due */
+    int is_follower; /* the last fetched row is a follower, not a due row */
+};
 
 struct held_queue {
     struct sender_context *ctx;
@@ -37,17 +60,15 @@ struct held_queue {
     /* Set if rows are to be dropped when the queue exceeds its share of the
      * disk. */
     int drops_excess;
-    /* Seqs of rows that the broker has accepted, but that are still in the
-     * table. */
-    int64_t delivered[HELD_GROUP];
-    int delivered_count;
-    /* When the first row in `delivered` was acknowledged.  The deadline for
-     * removing those rows from the table counts from this time. */
-    int64_t delivered_us;
+    struct ended_row ended[HELD_GROUP]; /* in the order in which they ended */
+    int ended_count;
+    int64_t ended_us; /* when the first of them ended */
+    int is_awaited;   /* a row of the log needs their removal at once */
     /* When the next retry is due; INT64_MAX if there is none. */
     int64_t retry_ms;
     /* When the next dead letter is requeued; INT64_MAX if none will be. */
     int64_t requeue_ms;
+    int64_t gather_ms; /* no dead letter is requeued before this time */
     int is_stale; /* the queue's state must be read from the database again */
     /* Counts how often the state was read from the database.  Other modules compare
      * it with an earlier value to notice that the state may have changed. */
@@ -110,24 +131,37 @@ POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
 /* ---- held rows ---- */
 
 /* Returns 1 if this held row must not be removed yet.  There are two reasons:
- * - The row was sent, and its result is not stored yet.
+ * - The row is in flight, or has ended already.
  * - The saved cursor has not passed the row.  After a crash, the relay would find
  *   the row in the log again, and would count it a second time. */
 int postbag__held_queue_is_pinned(
     const struct held_queue *h, int lane, int64_t seq);
-/* Fetches the lane's next due row, skipping the first `skip`.  Returns 1, 0 if
- * there is none, or an error. */
-POSTBAG_CHECK int postbag__held_queue_next(
-    struct held_queue *h, const struct turn *t, int64_t skip, struct row *out);
+/* Fetches the lane's next row that is due or is a follower.  Returns 1, 0 if there is
+ * none, or an error. */
+POSTBAG_CHECK int postbag__held_queue_next(struct held_queue *h,
+    const struct turn *t, struct held_walk *walk, struct row *out);
+/* Returns 0 if no held row may be sent until the ended ones are removed, because a
+ * crash would repeat more than HELD_GROUP rows. */
+int postbag__held_queue_may_send(const struct held_queue *h);
 /* Computes h->retry_ms, the time of the next retry.  Call it after a step has tried
  * the rows that were due. */
 POSTBAG_CHECK int postbag__held_queue_plan(
     struct held_queue *h, int64_t now_us);
-/* Call when a held row is delivered.  Removes the row now, or leaves it for
- * postbag__held_queue_save to remove with a group of rows.  If the process
- * crashes before that, the row is sent again. */
-POSTBAG_CHECK int postbag__held_queue_deliver(
+/* Call when a held row is delivered or is to be dropped.  Set row.seq, loss, key and
+ * lane.  Normally the row is left for postbag__held_queue_save to remove with a group.
+ * If the process crashes before that, the row is sent or dropped again. */
+POSTBAG_CHECK int postbag__held_queue_end(
+    struct held_queue *h, struct ended_row row);
+/* Returns 1 if enough rows have ended to remove them now. */
+int postbag__held_queue_has_group(const struct held_queue *h);
+/* Call when the log row `e` waits for held rows of its key.  Returns 1 if one of them
+ * has ended, and hurries its removal if that is cheap or `e` is urgent. */
+int postbag__held_queue_await(
+    struct held_queue *h, int lane, const struct entry *e);
+/* Brings the table up to date for one row, if that has ended or is a follower. */
+POSTBAG_CHECK int postbag__held_queue_save_row(
     struct held_queue *h, int64_t seq);
+/* Removes the ended rows, if that is due or `force` is set. */
 POSTBAG_CHECK int postbag__held_queue_save(
     struct held_queue *h, int64_t now_us, int force);
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h);
@@ -141,8 +175,7 @@ POSTBAG_CHECK int postbag__held_queue_reschedule(struct held_queue *h,
  * once, after dead_requeue_s. */
 POSTBAG_CHECK int postbag__held_queue_dead_letter(
     struct held_queue *h, int64_t seq, const char *error, int is_retryable);
-/* Removes held rows.  `loss` is the reason to record in outbox_lost, or NULL if
- * the rows were delivered. */
+/* Drops held rows at once.  `loss` is the reason to record in outbox_lost. */
 POSTBAG_CHECK int postbag__held_queue_remove(
     struct held_queue *h, const int64_t seqs[], int count, const char *loss);
 

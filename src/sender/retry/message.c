@@ -20,7 +20,7 @@ static int restart_lane(struct retry *r, int err)
 }
 
 /* Keeps a row from overtaking the older held rows of its key.  Normally the row is
- * moved to the held queue, behind them.  In the three cases below, it waits in the
+ * moved to the held queue, behind them.  In the four cases below, it waits in the
  * log instead, and the result is ATTEMPT_SKIPPED. */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
@@ -33,6 +33,9 @@ static int keep_key_order(struct retry *r, int lane, struct entry *e)
 
     if (before <= 0)
         return before;
+    /* The key's last held row has ended, and only its removal is missing. */
+    if (postbag__held_queue_await(r->held, lane, e))
+        return ATTEMPT_SKIPPED;
     /* The key already has held_max_per_key held rows, so no more may be added. */
     if ((uint32_t)before >= most)
         return ATTEMPT_SKIPPED;
@@ -54,6 +57,9 @@ static int keep_key_order(struct retry *r, int lane, struct entry *e)
     if (is_long && most == UINT32_MAX && !e->coalesces &&
         !postbag__flow_isolates(r->flow) && postbag__pass_wait(r, lane, e))
         return ATTEMPT_SKIPPED;
+    /* The checks above have counted ended rows too, so repeat them without those. */
+    if (r->held->ended_count > 0)
+        return restart_lane(r, postbag__held_queue_save(r->held, 0, 1));
     return restart_lane(
         r, postbag__held_queue_add(r->held, lane, e, HOLD_BEHIND, NULL));
 }
@@ -341,7 +347,9 @@ int postbag__retry_record(
         round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(r);
     err = result->err == POSTBAG_OK
-              ? postbag__held_queue_deliver(r->held, slot->seq)
+              ? postbag__held_queue_end(r->held,
+                    (struct ended_row){
+                        .seq = slot->seq, .key = slot->key, .lane = slot->lane})
               : refuse_held(r, slot, result, &row);
     if (err == POSTBAG_OK && r->watched.seq == slot->seq)
         r->watched.seq = 0;

@@ -55,7 +55,10 @@ void S8_sent_by_the_owner(
  * whose upper limit doubles after each failure. So a correct relay is very
  * unlikely to make more attempts. */
 void S9_reconnects_back_off(struct world *w, struct wire *wire);
-void S9_not_before_it_is_due(struct world *w, const struct message *m);
+/* Checks that a held message is not sent while it is dead, before its retry is due, or
+ * while an older held message of its key still lacks its PUBACK. */
+void S9_not_before_it_is_due(
+    struct world *w, const struct process *p, const struct message *m);
 
 /* ---- invariants checked after each step ---- */
 

@@ -126,7 +126,36 @@ void S9_reconnects_back_off(struct world *w, struct wire *wire)
             wire->failures, w->now_us - wire->failing_us);
 }
 
-void S9_not_before_it_is_due(struct world *w, const struct message *m)
+/* Returns 1 if process p may send m, although m is stored as 'behind'. The relay
+ * removes held rows in groups, so older rows of the key may still be in the table. At
+ * least one must be. Each must have had its PUBACK in this very process, or be one
+ * that the relay may drop. */
+static int is_follower(
+    struct world *w, const struct process *p, const struct message *m)
+{
+    int has_older = 0;
+
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *e = &w->model.messages[i];
+        int64_t due_ms;
+        int is_of_boot;
+        char state;
+
+        if (e->key != m->key || e->lane != m->lane || e->seq <= 0 ||
+            e->seq >= m->seq)
+            continue;
+        state = observer_held_state(w, e->seq, &due_ms, &is_of_boot);
+        if (state == 0 || state == 'd')
+            continue;
+        if (e->accepted_by != p->number && !model_may_drop(w, e))
+            return 0;
+        has_older = 1;
+    }
+    return has_older;
+}
+
+void S9_not_before_it_is_due(
+    struct world *w, const struct process *p, const struct message *m)
 {
     int64_t due_ms;
     int is_of_boot;
@@ -139,7 +168,8 @@ void S9_not_before_it_is_due(struct world *w, const struct message *m)
      * precaution in case the send crashes the process. That send is valid. So
      * report a violation only if the previous read of the database already showed
      * the message as postponed or dead. */
-    if ((state == 'b' || state == 'd') && m->state == state)
+    if (m->state == state &&
+        (state == 'd' || (state == 'b' && !is_follower(w, p, m))))
         violation(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
             number_of(w, m), state == 'b' ? "behind" : "dead");
     if (state == 'r' && is_of_boot && due_ms > boot_ms(w) &&
@@ -159,7 +189,7 @@ void check_attempt(struct world *w, struct process *p, struct message *m,
     if (!m->is_reply) {
         S5_same_bytes(w, m, message_hash);
         S6_repeated_for_a_reason(w, m);
-        S9_not_before_it_is_due(w, m);
+        S9_not_before_it_is_due(w, p, m);
     }
     /* Skip the order check if a receipt has reported m as missing, because its
      * resend comes after later messages. */
@@ -167,6 +197,7 @@ void check_attempt(struct world *w, struct process *p, struct message *m,
         S7_key_in_order(w, m);
     S8_sent_by_the_owner(w, p, m);
     m->last_process = p->index;
+    m->accepted_by = 0;
 }
 
 /* ---- a held row ---- */

@@ -86,6 +86,8 @@ struct message {
     /* The number of the relay process that got the message's last PUBACK. If that
      * process crashes, `deaths` rises. */
     unsigned answered_to;
+    /* The same, but 0 unless the broker has accepted the message's last send. */
+    unsigned accepted_by;
 
     /* What the back end has received and reported: */
     int is_consumed;

@@ -111,7 +111,9 @@ CASE(test_held_row_is_not_resent_while_the_relay_waits_to_save_its_result)
     relay_run_ms(r, 5000);
     assert_int_equal(r->out->count, 6);
     assert_int_equal(r->out->connects, 1);
-    assert_int_equal(postbag__sender_status(r->sender).in_flight, 3);
+    /* The two refusals wait for the lock. The delivery waits for its group. */
+    assert_int_equal(postbag__sender_status(r->sender).in_flight, 2);
+    assert_true(postbag__sender_status(r->sender).has_unsaved);
     sql_run(b->w.t.app, "COMMIT");
     b->w.sim.random_byte = 0xff;
     /* Wait longer than the relay's longest delay between tries for the write
@@ -149,10 +151,9 @@ CASE(test_refused_row_is_not_resent_while_the_database_is_locked)
 }
 
 /* Three PUBACKs arrive while another writer locks the database. Then the link is
- * lost. The relay can handle the PUBACKs of u1 and u2 without writing, so it does
- * not resend those rows. But t1 is a held row, whose delivery must be written to
- * the database. That write never happened, so t1 is sent again. */
-CASE(test_held_row_is_resent_if_the_link_is_lost_before_its_puback_is_saved)
+ * lost. The relay can handle all three without writing, also that of the held row t1.
+ * It saves them later, and resends none. */
+CASE(test_held_row_is_not_resent_if_the_link_is_lost_before_its_puback_is_saved)
 {
     struct relay *r = sending_held(b, 1);
 
@@ -164,13 +165,13 @@ CASE(test_held_row_is_resent_if_the_link_is_lost_before_its_puback_is_saved)
     fake_settle(r->out, 2, 0);
     fake_settle(r->out, 3, 0);
     relay_run_ms(r, 100);
-    assert_int_equal(postbag__sender_status(r->sender).delivered, 1);
+    assert_int_equal(postbag__sender_status(r->sender).delivered, 3);
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, 100);
     sql_run(b->w.t.app, "COMMIT");
     r->out->auto_settle = 1;
     relay_run_ms(r, 20000);
-    assert_string_equal(fake_topics(r->out, 4), "t1");
+    assert_string_equal(fake_topics(r->out, 4), "");
     assert_string_equal(held(b), "");
     assert_int_equal(cursor(b), 3);
 }
