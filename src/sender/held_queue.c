@@ -459,7 +459,8 @@ static int remove_ended(struct held_queue *h)
 }
 
 /* While messages are sent one at a time, to find one that causes disconnects or
- * crashes, each row is removed at once. */
+ * crashes, each row is removed at once.  So is a row with repeated crashes, or the next
+ * crash would count against it although it was delivered. */
 int postbag__held_queue_end(struct held_queue *h, struct ended_row row)
 {
     int err = h->ended_count == HELD_GROUP ? remove_ended(h) : POSTBAG_OK;
@@ -475,11 +476,12 @@ int postbag__held_queue_end(struct held_queue *h, struct ended_row row)
     if (row.may_have_follower)
         h->retry_ms = 0;
     h->ended[h->ended_count++] = row;
-    if (!postbag__flow_isolates(h->cursor->flow))
+    if (!row.has_crashed && !postbag__flow_isolates(h->cursor->flow))
         return POSTBAG_OK;
     err = remove_ended(h);
-    h->ended_count -=
-        err != POSTBAG_OK; /* the caller will try this row again */
+    /* After an error, the caller tries this row again. */
+    if (err != POSTBAG_OK)
+        h->ended_count--;
     return err;
 }
 

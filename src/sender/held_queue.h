@@ -33,11 +33,12 @@ enum { HELD_GROUP = 64 };
 /* A row that has ended, but is still in the table. */
 struct ended_row {
     int64_t seq;
-    int64_t
-        follower; /* its seq, once the follower has been offered for sending */
+    /* The follower's seq, once it has been offered for sending. */
+    int64_t follower;
     const char *loss; /* the reason for outbox_lost, or NULL if delivered */
     uint32_t key;     /* a hash of the key, or 0 */
     uint8_t lane;
+    uint8_t has_crashed; /* repeated crashes are counted against the row */
     uint8_t may_have_follower;
 };
 
@@ -147,9 +148,9 @@ int postbag__held_queue_may_send(const struct held_queue *h);
  * the rows that were due. */
 POSTBAG_CHECK int postbag__held_queue_plan(
     struct held_queue *h, int64_t now_us);
-/* Call when a held row is delivered or is to be dropped.  Set row.seq, loss, key and
- * lane.  Normally the row is left for postbag__held_queue_save to remove with a group.
- * If the process crashes before that, the row is sent or dropped again. */
+/* Call when a held row is delivered or is to be dropped.  Leave the row's fields
+ * about its follower at 0.  Normally postbag__held_queue_save removes the row later,
+ * with a group.  If the process crashes before that, the row is sent or dropped again. */
 POSTBAG_CHECK int postbag__held_queue_end(
     struct held_queue *h, struct ended_row row);
 /* Returns 1 if enough rows have ended to remove them now. */

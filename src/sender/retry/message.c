@@ -346,10 +346,14 @@ int postbag__retry_record(
     if (result->err == POSTBAG_OK && row.is_parked &&
         round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(r);
+    /* A stored count of CRASHES_ISOLATE must outlast the delivery for a while.  After
+     * one more crash, it makes the next relay send the rows one at a time. */
     err = result->err == POSTBAG_OK
-              ? postbag__held_queue_end(r->held,
-                    (struct ended_row){
-                        .seq = slot->seq, .key = slot->key, .lane = slot->lane})
+              ? postbag__held_queue_end(
+                    r->held, (struct ended_row){.seq = slot->seq,
+                                 .key = slot->key,
+                                 .lane = slot->lane,
+                                 .has_crashed = row.crashes > CRASHES_ISOLATE})
               : refuse_held(r, slot, result, &row);
     if (err == POSTBAG_OK && r->watched.seq == slot->seq)
         r->watched.seq = 0;

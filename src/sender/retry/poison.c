@@ -374,6 +374,9 @@ int postbag__poison_mark(
         against->crashes < CRASHES_SUSPECT || r->poison.suspicion.was_acked);
     if (!postbag__marks_are_unsaved(m))
         return POSTBAG_OK;
-    err = postbag__cursor_save(r->cursor, 0, 1);
+    /* The next relay would overlook the mark of a row that is stored as 'behind'. */
+    err = postbag__held_queue_save_row(r->held, seq);
+    if (err == POSTBAG_OK)
+        err = postbag__cursor_save(r->cursor, 0, 1);
     return err == POSTBAG_OK ? postbag__held_queue_trim(r->held) : err;
 }

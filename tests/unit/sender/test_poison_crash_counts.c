@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "outbox/row.h"
 #include "relay.h"
 
 #include "unit.h"
@@ -251,6 +252,37 @@ CASE(test_requeued_message_that_crashes_the_relay_dies_again)
         assert_string_equal(held(sc), "bad|dead|1");
     }
     expect_all_delivered_but(sc, 1);
+}
+
+/* Holds 30 messages of one key, as a requeue does.  The 20th has the topic "bad". */
+static void hold_one_key(struct scene *sc)
+{
+    for (int i = 1; i <= 30; i++)
+        put(sc, i == 20 ? "bad" : "a", "k");
+    sql_run(sc->w.t.app,
+        "INSERT INTO outbox_held(dest, seq, state, held_ms, " ROW_COLUMNS ")"
+        " SELECT 'main', seq, iif(seq = 1, 'retry', 'behind'), 0, " ROW_COLUMNS
+        " FROM outbox");
+}
+
+/* Each crash makes the relay repeat the delivered rows that it has not yet removed. */
+CASE(test_message_that_crashes_the_relay_dies_alone_among_held_rows_of_its_key)
+{
+    hold_one_key(sc);
+    assert_in_range(die_of(sc, "bad", 0), 1, 1 + 2 + 3 + 12);
+    assert_string_equal(held(sc), "bad|dead|1");
+    expect_all_delivered_but(sc, 1);
+}
+
+/* The first row that each run sends is then still stored as 'behind'. */
+CASE(test_the_same_holds_if_coalescing_drops_the_first_of_those_rows)
+{
+    hold_one_key(sc);
+    sql_run(sc->w.t.app,
+        "UPDATE outbox_held SET coalesce = 'c' WHERE seq IN (1, 30)");
+    assert_in_range(die_of(sc, "bad", 0), 1, 1 + 2 + 3 + 12);
+    assert_string_equal(held(sc), "bad|dead|1");
+    expect_all_delivered_but(sc, 2);
 }
 
 CASE(test_two_messages_that_crash_the_relay_both_become_dead)

@@ -213,6 +213,26 @@ CASE(
                     " WHERE seq = 1") > b->w.sim.mono_us / 1000 + 50 * 1000);
 }
 
+/* A crash was counted against the suspect in advance.  If the suspect stayed in the
+ * table, another row's crash would confirm that count. */
+CASE(test_delivered_suspect_is_removed_before_the_next_send)
+{
+    struct relay *r = with_suspect(b);
+
+    r->out->auto_settle = 1;
+    relay_run_ms(r, 10);
+    relay_put(r, "u", 20);
+    relay_run_ms(r, 10 * 1000);
+    r->out->auto_settle = 0;
+    for (int i = 0; r->out->in_flight == 0 && i < 600; i++)
+        relay_run_ms(r, 100);
+    assert_string_equal(fake_topics(r->out, 20), "t1");
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 10);
+    assert_string_equal(fake_topics(r->out, 21), "next");
+    assert_string_equal(held(b), "next|retry|0|0");
+}
+
 CASE(test_dead_suspect_unblocks_its_key)
 {
     struct relay *r = with_suspect(b);
