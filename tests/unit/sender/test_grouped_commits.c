@@ -297,10 +297,13 @@ CASE(test_requeue_of_expired_messages)
 
 CASE(test_requeued_messages_that_expire_one_after_another_while_paused)
 {
-    requeue(b, "ttl_ms", "5000 + 10 * i", 0);
+    requeue(b, "ttl_ms", "iif(i <= 60, 5000 + 10 * i, NULL)", 0);
     sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = 1");
-    assert_few_commits_in_s(b, 60);
-    assert_int_equal(total(b, "dropped"), ROWS);
+    uint32_t before = b->r.e.db.commits;
+
+    serve_s(&b->r, 6);
+    assert_int_equal(total(b, "dropped"), 60);
+    assert_in_range(b->r.e.db.commits - before, 1, 6);
 }
 
 CASE(test_dead_messages_that_come_due_one_after_another)
