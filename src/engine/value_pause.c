@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/lesser.h"
 #include "base/utf8.h"
 
@@ -12,47 +13,78 @@ enum {
     LONGEST_S = FIRST_S << 8,
     /* A hang-up that comes this long after value_pause.end_us is no repeat. */
     FORGET_US = 10 * 60 * 1000000,
-    /* The same, if nothing points to the values as its cause. */
-    SOON_US = 30 * 1000000
+    BRIEF_US = 5 * 1000000,
+    /* A broker hangs up on a forbidden topic within this time plus a round trip. */
+    PROMPT_US = 1000000
 };
 
-void postbag__value_pause_note(
-    struct value_pause *p, const char *topic, int64_t until_us)
+void postbag__value_pause_note(struct value_pause *p, const struct link *l,
+    const char *topic, int64_t now_us, int64_t until_us)
 {
-    struct recent_topic sent = {.until_us = until_us};
+    struct recent_topic sent = {.hash = hash_short(topic),
+        .until_us = until_us,
+        .prompt_us =
+            now_us + PROMPT_US + l->path.round_trip_ms * INT64_C(1000)};
     struct recent_topic *entry = p->topics;
 
     postbag__printable(sent.name, sizeof(sent.name), topic);
     /* Use the topic's own entry, or else the one that was used longest ago. */
     for (struct recent_topic *t = p->topics; t < p->topics + RECENT_TOPICS;
          t++) {
-        if (strcmp(t->name, sent.name) == 0) {
+        if (t->hash == sent.hash) {
             entry = t;
             break;
         }
         if (t->until_us < entry->until_us)
             entry = t;
     }
-    if (entry->until_us == 0)
-        p->new_topic_us = until_us;
     *entry = sent;
+    for (size_t i = 0; i < p->suspect_count; i++)
+        if (p->suspects[i].hash == sent.hash && p->suspects[i].prompt_us == 0)
+            p->suspects[i].prompt_us = sent.prompt_us;
+}
+
+int postbag__value_pause_has_lasted(
+    const struct value_pause *p, const struct link *l, int64_t now_us)
+{
+    return now_us - greater(l->up_us, p->end_us) >= BRIEF_US;
+}
+
+/* Keeps the suspects that this hang-up comes right after, and returns 1 if there are
+ * any.  Otherwise the latest topics become the suspects. */
+static int narrow_suspects(struct value_pause *p, int64_t now_us)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < p->suspect_count; i++)
+        if (now_us < p->suspects[i].prompt_us)
+            p->suspects[count++] =
+                (struct suspect_topic){.hash = p->suspects[i].hash};
+    int is_confirmed = count > 0;
+
+    for (size_t i = 0; i < RECENT_TOPICS && !is_confirmed; i++)
+        if (now_us < p->topics[i].prompt_us)
+            p->suspects[count++] =
+                (struct suspect_topic){.hash = p->topics[i].hash};
+    p->suspect_count = count;
+    return is_confirmed;
 }
 
 void postbag__value_pause_hang_up(
     struct value_pause *p, const struct link *l, int64_t seq, int64_t now_us)
 {
-    int points_to_values =
-        l->error_code == POSTBAG_EREFUSED || now_us < p->new_topic_us;
+    int has_reason = l->error_code == POSTBAG_EREFUSED;
+    int is_strike = narrow_suspects(p, now_us) || has_reason ||
+                    !postbag__value_pause_has_lasted(p, l, now_us);
     int is_repeat =
-        p->end_us != 0 &&
-        now_us - p->end_us <= (points_to_values ? FORGET_US : SOON_US);
+        is_strike && p->has_strike && now_us - p->end_us <= FORGET_US;
 
+    p->has_strike = is_strike;
     p->is_same_message = seq != 0 && seq == p->seq;
     p->seq = seq;
-    if (!p->is_same_message && !(points_to_values && is_repeat))
+    if (!p->is_same_message && !is_repeat)
         p->length_s = 0;
-    if (!p->is_same_message && !is_repeat &&
-        l->error_code != POSTBAG_EREFUSED) {
+    if (!p->is_same_message && !is_repeat && !has_reason) {
         p->end_us = now_us;
         return;
     }
@@ -65,13 +97,17 @@ void postbag__value_pause_hang_up(
     p->ends = l->ends;
 }
 
+void postbag__value_pause_acquit(struct value_pause *p)
+{
+    p->has_strike = 0;
+}
+
 void postbag__value_pause_link_up(
     struct value_pause *p, const struct link *l, int64_t now_us)
 {
     uint32_t pause_s = FIRST_S;
 
     memset(p->topics, 0, sizeof(p->topics));
-    p->new_topic_us = 0;
     if (!p->is_due)
         return;
     /* If an attempt to connect has failed meanwhile, this was an outage. */

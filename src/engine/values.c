@@ -17,6 +17,8 @@ enum {
     HEADER_BYTES = 48,
     STALE_US = 2 * 1000000,
     POLL_US = 10 * 1000,
+    /* Firmware that has sent a value within this time will soon send another. */
+    ACTIVE_US = 5 * 60 * 1000000,
     LOG_US = 10 * 60 * 1000000
 };
 
@@ -173,7 +175,8 @@ static int send_first(
     v->in_flight += packet + HEADER_BYTES;
     v->sent_us = now_us;
     v->next_us = postbag__flow_sent_value(f, packet, now_us);
-    postbag__value_pause_note(&v->pause, frame->topic, f->values_doubt_us);
+    postbag__value_pause_note(
+        &v->pause, l, frame->topic, now_us, f->values_doubt_us);
     postbag__value_queue_remove(&v->queue);
     return 1;
 }
@@ -275,14 +278,23 @@ int postbag__values_link_down(
                      l->lost_generation == l->generation && !l->is_outage;
 
     postbag__values_refuse(v, POSTBAG_ELINK);
-    if (!is_hang_up || now_us >= v->sender->flow.values_doubt_us ||
-        postbag__retry_expects_hang_up(r, end))
+    if (!is_hang_up || postbag__retry_expects_hang_up(r, end))
         return 0;
-    postbag__value_pause_hang_up(
-        &v->pause, l, postbag__retry_oldest_lost(r), now_us);
-    if (end != SUSPICION_QUOTA)
+    int is_in_doubt = now_us < v->sender->flow.values_doubt_us;
+    /* Values cannot wait, so resets between them must not add up to a long backoff. */
+    int is_reset_between_values =
+        l->error_code != POSTBAG_EREFUSED && v->sent_us != 0 &&
+        now_us - v->sent_us < ACTIVE_US &&
+        postbag__value_pause_has_lasted(&v->pause, l, now_us);
+
+    if (is_in_doubt)
+        postbag__value_pause_hang_up(
+            &v->pause, l, postbag__retry_oldest_lost(r), now_us);
+    else
+        postbag__value_pause_acquit(&v->pause);
+    if (end != SUSPICION_QUOTA && (is_in_doubt || is_reset_between_values))
         postbag__link_ease(l, now_us, 1, "the backoff starts again");
-    return 1;
+    return is_in_doubt;
 }
 
 void postbag__values_refuse(struct values *v, int refusal)

@@ -43,11 +43,11 @@ class QuietBroker(rig.Broker):
         return ["allow_anonymous true"]
 
 
-def link(build: Path, program: str) -> str:
+def link(build: Path, program: str, firmware: str = "values.c") -> str:
     source, = re.findall(r"(?m)^CMAKE_HOME_DIRECTORY:INTERNAL=(.*)",
                          (build / "CMakeCache.txt").read_text("utf-8"))
     subprocess.run(
-        ["cc", "-O2", "-pthread", "-o", program, HERE / "firmware/values.c",
+        ["cc", "-O2", "-pthread", "-o", program, HERE / "firmware" / firmware,
          f"-I{source}/include", *(build / name for name in LIBRARIES),
          *(f"-l{name}" for name in SYSTEM)], check=True)
     return program

@@ -200,14 +200,25 @@ CASE(test_restarts_of_the_broker_do_not_lengthen_the_pause)
     }
 }
 
-CASE(test_resets_from_the_network_do_not_lengthen_the_pause)
+CASE(test_resets_from_the_network_cause_no_pause)
 {
     start(d, 0);
     for (int i = 0; i < 4; i++) {
         run(d, "live/good", 6);
         hang_up(d, 0);
-        assert_int_equal(next_pause_s(d), i == 0 ? 0 : 10);
+        assert_int_equal(next_pause_s(d), 0);
     }
+}
+
+CASE(test_resets_that_go_on_during_a_pause_do_not_lengthen_it)
+{
+    start(d, 0);
+    for (int i = 0; i < 40; i++) {
+        run(d, "live/good", 4);
+        if (d->out->is_up)
+            hang_up(d, 0);
+    }
+    assert_null(strstr(logged, "pause for 20 s"));
 }
 
 CASE(test_first_reset_with_a_message_in_flight_causes_no_pause)
@@ -288,6 +299,154 @@ CASE(test_hang_up_long_after_the_last_value_causes_no_pause)
     step_ms(d, 10000);
     hang_up(d, 0);
     assert_int_equal(next_pause_s(d), 0);
+}
+
+/* ---- many topics ---- */
+
+/* Firmware whose topics take turns.  It publishes `burst` values every `gap` ticks. */
+struct feed {
+    int topics, burst, gap;
+    int forbidden; /* the number of a forbidden topic, from 1, or 0 */
+    int ticks, values, lost, paused;
+};
+
+static void feed_tick(struct engine_fixture *d, struct feed *f)
+{
+    int count = f->ticks++ % f->gap == 0 ? f->burst : 0;
+
+    for (int i = 0; i < count; i++) {
+        int number = f->values++ % f->topics + 1;
+        char topic[32];
+
+        (void)snprintf(topic, sizeof(topic), "live/%s/%d",
+            number == f->forbidden ? "bad" : "good", number);
+        int err = publish_bytes(d, topic, 10);
+
+        f->lost += err != POSTBAG_OK;
+        f->paused += err == POSTBAG_EAGAIN;
+    }
+    step_ms(d, 100);
+    if (broker.must_hang_up)
+        hang_up(d, 0);
+    else
+        (void)fake_settle_all(d->out, 0);
+}
+
+/* Resets the link every 10 to 25 s, and returns how many values met a pause.  The
+ * backoff is the average of its range. */
+static int check_resets(struct engine_fixture *d, struct feed f)
+{
+    uint32_t dice = 1;
+
+    start(d, 0);
+    d->sim.random_byte = 0x80;
+    for (int reset = 0; reset < 150; reset++) {
+        dice = dice * 1664525 + 1013904223;
+        for (uint32_t n = 100 + (dice >> 16) % 151; n > 0; n--)
+            feed_tick(d, &f);
+        put_rows(d, "sale", 1, 0);
+        step_ms(d, 1);
+        if (d->out->is_up)
+            hang_up(d, 0);
+    }
+    assert_in_range(f.lost, 0, f.values / 20);
+    return f.paused;
+}
+
+CASE(test_resets_cost_few_values_of_twelve_topics)
+{
+    const struct feed f = {.topics = 12, .burst = 1, .gap = 5};
+
+    assert_int_equal(check_resets(d, f), 0);
+}
+
+CASE(test_resets_cost_few_values_of_a_slow_round_of_topics)
+{
+    /* Three resets in a row can follow the same topic by chance. */
+    (void)check_resets(d, (struct feed){.topics = 150, .burst = 1, .gap = 1});
+}
+
+CASE(test_resets_cost_few_values_of_topics_that_never_repeat)
+{
+    const struct feed f = {.topics = 1000000, .burst = 1, .gap = 5};
+
+    assert_int_equal(check_resets(d, f), 0);
+}
+
+CASE(test_resets_cost_few_values_that_come_in_bursts)
+{
+    const struct feed f = {.topics = 40, .burst = 40, .gap = 100};
+
+    assert_int_equal(check_resets(d, f), 0);
+}
+
+CASE(test_resets_cost_few_values_that_are_rare)
+{
+    const struct feed f = {.topics = 1, .burst = 1, .gap = 300};
+
+    assert_int_equal(check_resets(d, f), 0);
+}
+
+/* The broker takes the topic for a minute, and then forbids it. */
+static void check_forbidden(struct engine_fixture *d, struct feed f, int number)
+{
+    start(d, 0);
+    while (f.ticks < 600)
+        feed_tick(d, &f);
+    unsigned connects = d->out->connects;
+
+    f.forbidden = number;
+    for (int sale = 0; sale < 60; sale++) {
+        put_rows(d, "sale", 1, 0);
+        for (int i = 0; i < 100; i++)
+            feed_tick(d, &f);
+    }
+    assert_has(logged, "live values pause for 160 s");
+    assert_in_range(d->out->connects - connects, 1, 9);
+    assert_in_range(cursor(d), 59, 60);
+    assert_int_equal(held(d, "%"), 0);
+}
+
+CASE(test_forbidden_topic_among_twelve_lengthens_the_pause)
+{
+    check_forbidden(d, (struct feed){.topics = 12, .burst = 1, .gap = 5}, 7);
+    assert_has(logged, "live value on live/bad/7 may have caused");
+}
+
+CASE(test_forbidden_topic_in_a_slow_round_lengthens_the_pause)
+{
+    check_forbidden(d, (struct feed){.topics = 150, .burst = 1, .gap = 1}, 70);
+}
+
+CASE(test_forbidden_topic_early_in_a_burst_lengthens_the_pause)
+{
+    check_forbidden(d, (struct feed){.topics = 40, .burst = 40, .gap = 100}, 3);
+}
+
+/* This broker gives no reason, and takes its time. */
+CASE(test_pause_doubles_if_each_connection_bears_values_only_briefly)
+{
+    start(d, 0);
+    for (int s = 0; s <= 40; s = s == 0 ? 10 : 2 * s) {
+        run(d, "live/good", 3);
+        hang_up(d, 0);
+        assert_int_equal(next_pause_s(d), s);
+    }
+}
+
+CASE(test_brief_connections_without_values_still_back_off)
+{
+    start(d, 0);
+    run(d, "live/good", 10);
+    step_ms(d, 10000);
+    unsigned connects = d->out->connects;
+
+    for (int i = 0; i < 600; i++) {
+        if (d->out->is_up)
+            hang_up(d, 0);
+        step_ms(d, 100);
+    }
+    assert_in_range(d->out->connects - connects, 1, 6);
 }
 
 /* ---- a real poison message ---- */
