@@ -28,10 +28,11 @@ class Barrier(rig.Case):
                                       version="mqttv311", kind=Reply)
         self.lives = []
 
-    def spawn(self):
+    def spawn(self, cwd=None, **env):
         self.lives.append(self.keep(rig.Process(
             self.folder, f"barrier{len(self.lives)}",
-            [PROGRAM, self.mosquitto.uri(), "B1"], cwd=self.folder)))
+            [PROGRAM, self.mosquitto.uri(), "B1"], env,
+            cwd=cwd or self.folder)))
         return self.lives[-1]
 
     def start(self):
@@ -125,9 +126,13 @@ class Barrier(rig.Case):
 
     def test_second_copy_does_not_start(self):
         self.start()
-        second = self.spawn()
-        self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
-        self.assertIn("another copy", second.err())
+        elsewhere = os.path.join(self.folder, "elsewhere")
+        os.mkdir(elsewhere)
+        # A container has claims of its own, but may share the folder.
+        for second in (self.spawn(), self.spawn(elsewhere),
+                       self.spawn(MOCK_HARDWARE=os.urandom(8).hex())):
+            self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
+            self.assertIn("another copy", second.err())
         self.send(a=1)
         self.wait_reply("a")
         self.assertEqual(self.pulses(), [1])

@@ -3,6 +3,7 @@
 true result and state for each order. The broker and the back end are real.
 Each order has another amount, by which the motor's log identifies it."""
 import json
+import shutil
 import subprocess
 import sys
 import time
@@ -171,8 +172,11 @@ class Kills(Case):
         self.assertEqual(self.motor(0), ["reset"])
 
     def test_second_copy_leaves_the_running_dose_alone(self):
-        def start_second():
-            second = self.start(self.starter)
+        def start_second(program=self.starter, ini=None, **environment):
+            self.runs += 1
+            second = self.keep(rig.Process(
+                self.folder, f"second{self.runs}", [program, ini or self.ini],
+                environment, cwd=self.folder))
             self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
             self.assertIn("already running", second.err())
             self.assertEqual(self.motor(0), ["reset"])
@@ -180,11 +184,16 @@ class Kills(Case):
         self.connect()
         litres = self.order_until("motor")
         text = self.ini.read_text("utf-8")
-        self.ini.write_text("not valid", "utf-8")
         start_second()
-        self.ini.unlink()  # an editor replaces the file
-        self.ini.write_text(text, "utf-8")
-        start_second()
+        start_second(ini="mistyped.ini")
+        # A container has claims of its own, but may share the database.
+        start_second(MOCK_HARDWARE=uuid.uuid4().hex)
+        for new_text in "not valid", text.replace("gw.db", "other.db"):
+            self.ini.unlink()  # an editor replaces the file
+            self.ini.write_text(new_text, "utf-8")
+            start_second()
+            start_second(shutil.copy(self.starter, self.file("update")))
+        self.assertFalse(self.file("other.db").exists())
         self.release("motor")
         self.check(litres, "done", WHOLE)
         self.check_end()

@@ -247,7 +247,7 @@ class Fallback(WithUpdate):
         with self.running(self.starter):
             self.assertEqual(self.ask("valve", open=False), "accepted")
         self.assertEqual(self.db.value("SELECT value FROM setting"), 72)
-        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
 
     def test_released_starter_runs_on_a_new_database(self):
         self.connect()
@@ -262,7 +262,7 @@ class Fallback(WithUpdate):
             self.db.run(f"UPDATE {table} SET note = 'kept'")
         self.use_tables(self.starter, 71)
         self.use_tables(self.update, 72)
-        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 5)
         for table in tables:
             self.assertEqual(
                 self.db.rows(f"SELECT DISTINCT note FROM {table}"),
@@ -276,14 +276,14 @@ class Product(WithUpdate):
         firmware = self.start(self.update)
         self.assertEqual(firmware.popen.wait(rig.WAIT_S), 1)
         self.assertIn("table access already exists", firmware.err())
-        self.assertEqual(self.db.value("PRAGMA user_version"), 3)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
         self.assertEqual(self.systemd.said, [])
         self.db.run("DROP TABLE access")
         self.start(self.update)
         self.systemd.wait_feeds(1)
         self.assertEqual(self.systemd.said[0], "READY=1")
         self.assertFalse(self.db.rows("PRAGMA table_info(leak_test)"))
-        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
+        self.assertEqual(self.db.value("PRAGMA user_version"), 5)
 
     def test_foreign_keys_hold_in_the_firmware_and_in_handlers(self):
         self.connect()
@@ -388,6 +388,28 @@ class Product(WithUpdate):
         self.assertEqual(self.wait_answer(topics[-1]), "accepted")
         self.assertEqual([one.topic for one in self.replies.messages()],
                          topics)
+
+    def test_alarm_that_ends_while_the_outbox_is_full_is_reported(self):
+        self.connect("max_rows = 8")
+        alarms = self.subscriber(self.server, name="alarms",
+                                 topic="gw/gw1/evt/alarm")
+        subprocess.run([rig.COMMAND, "pause", self.db_path], check=True)
+        firmware = self.start(self.update)
+        rig.wait_for(lambda: self.db.counts()["put"] == 3, "the first puts")
+        while self.db.counts()["put"] < 8:
+            self.db.run("INSERT INTO outbox(topic, payload, priority)"
+                        " VALUES ('filler', '', 1)")
+        self.db.run("INSERT INTO setting(name, value)"
+                    " VALUES ('level_max', 40)")
+        firmware.wait_err("outbox is full")
+        self.assertEqual(firmware.end(), 0)
+        self.db.run("DELETE FROM setting")
+        subprocess.run([rig.COMMAND, "resume", self.db_path], check=True)
+        self.start(self.update)
+        rig.wait_for(lambda: len(alarms.payloads()) >= 2, "both messages")
+        self.assertEqual(
+            [json.loads(text)["alarm"] for text in alarms.payloads()],
+            ["raised", "cleared"])
 
     def test_hung_handler_stops_the_feeding_and_a_restart_recovers(self):
         self.connect()

@@ -33,6 +33,8 @@ import unittest
 # Debian keeps mosquitto and other tools outside an ordinary user's PATH.
 os.environ["PATH"] = os.pathsep.join(
     [*os.get_exec_path(), "/usr/local/sbin", "/usr/sbin", "/sbin"])
+# The starter and the examples claim their hardware, so each test has its own.
+os.environ["MOCK_HARDWARE"] = os.urandom(8).hex()
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 FULL = os.environ.get("POSTBAG_FULL") == "1"

@@ -23,8 +23,11 @@
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 
 enum { POLL_MS = 50, RETRY_MS = 1000, MAX_WAIT_MS = 5000, TOPIC_BYTES = 300 };
 
@@ -146,15 +149,24 @@ static void run(void)
 
 /* ---- Starting and stopping ---- */
 
-/* Two copies of this program would both pull each command.  The lock lasts until the
- * process ends, even by a kill. */
+/* Two copies of this program would both move the barrier.  Only one process can bind
+ * this name, from whichever folder.  Each container has its own names, so we also
+ * lock a file.  Both last until the process ends, even by a kill. */
 static int lock_out_other_copies(void)
 {
+    /* This selects one of several mock barriers. */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet */
+    const char *mock = getenv("MOCK_HARDWARE");
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    int claim = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     int fd = open("barrier.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
-    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0)
+    (void)snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "barrier/%s",
+        mock ? mock : "");
+    if (claim >= 0 && fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0 &&
+        bind(claim, (struct sockaddr *)&name, sizeof(name)) == 0)
         return 0;
-    perror("cannot lock barrier.lock; does another copy run?");
+    perror("cannot lock the barrier; does another copy run?");
     return 1;
 }
 

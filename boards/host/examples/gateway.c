@@ -111,6 +111,7 @@ int main(int argc, char **argv)
         .struct_size = sizeof(config), .setup = setup};
     struct postbag_app *app;
     int must_stop = 0;
+    int is_alarm_due = 0;
 
     block_signals();
     if (postbag_app_open_file(&app, path, &config))
@@ -120,9 +121,10 @@ int main(int argc, char **argv)
 
         (void)report(
             app, "INSERT INTO reading VALUES (?1)", "data/level", 0, level);
-        if (level == 100) /* priority 1 overtakes a backlog */
-            (void)report(
-                app, "INSERT INTO alarm VALUES (?1)", "evt/full", 1, level);
+        /* Priority 1 overtakes a backlog.  If the outbox is full, try again. */
+        if (level == 100 || is_alarm_due)
+            is_alarm_due = report(app, "INSERT INTO alarm VALUES (?1)",
+                               "evt/full", 1, 100) != 0;
         must_stop = pause_for(app, 2);
     }
     return postbag_app_close(app, 10000) != POSTBAG_OK;

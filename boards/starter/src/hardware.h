@@ -6,6 +6,10 @@
 
 #include <stdatomic.h>
 
+/* Claims the hardware for this process, until it ends.  Call it before any other
+ * driver.  Returns 0 on success, and otherwise logs the cause. */
+int hardware_claim(void);
+
 double hardware_level(void);       /* in percent, or NAN */
 double hardware_temperature(void); /* in degrees Celsius, or NAN */
 void hardware_set_valve(int is_open);

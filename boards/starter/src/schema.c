@@ -28,6 +28,9 @@ static const char *const migrations[] = {
     /* 3: An order stays only until its result is in the outbox. */
     ("CREATE TABLE dose(number INTEGER PRIMARY KEY, command TEXT,"
      " litres INTEGER, boot TEXT, deadline_ms INTEGER, state TEXT)"),
+    /* 4: An alarm waits here if it began while the outbox was full. */
+    ("CREATE TABLE unsent_alarm(sensor TEXT PRIMARY KEY, value REAL)"
+     " WITHOUT ROWID"),
 };
 enum { MIGRATIONS = sizeof(migrations) / sizeof(migrations[0]) };
 

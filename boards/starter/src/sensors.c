@@ -17,6 +17,15 @@ static const char raise_sql[] =
 static const char clear_sql[] =
     "DELETE FROM alarm WHERE sensor = ?1 RETURNING"
     " json_object('sensor', ?1, 'value', round(?2, 2), 'alarm', 'cleared')";
+static const char raise_unsent_sql[] =
+    "INSERT OR IGNORE INTO alarm(sensor)"
+    " SELECT sensor FROM unsent_alarm WHERE sensor = ?1 RETURNING"
+    " json_object('sensor', ?1, 'value',"
+    "  (SELECT value FROM unsent_alarm WHERE sensor = ?1), 'alarm', 'raised')";
+
+static const char keep_sql[] =
+    "INSERT OR IGNORE INTO unsent_alarm(sensor, value)"
+    " VALUES (?1, round(?2, 2))";
 
 int sensor_record(struct postbag_writer *w, const char *device,
     const struct sensor *s, double value)
@@ -33,6 +42,16 @@ int sensor_record(struct postbag_writer *w, const char *device,
     return db_end(w, failed);
 }
 
+/* Raises the sensor's unsent alarm, if it has one, and forgets it. */
+static int raise_unsent(
+    struct postbag_writer *w, const struct sensor *s, char **json)
+{
+    const struct db_value *name = DB_VALUES(DB_TEXT(s->name));
+
+    return db_run(w, raise_unsent_sql, name, json) ||
+           db_run(w, "DELETE FROM unsent_alarm WHERE sensor = ?1", name, NULL);
+}
+
 int sensor_check_alarm(struct postbag_writer *w, const char *device,
     const struct sensor *s, double value)
 {
@@ -43,16 +62,24 @@ int sensor_check_alarm(struct postbag_writer *w, const char *device,
     char *json = NULL;
     int limit = 0;
 
-    if (!s->limit || !isfinite(value))
+    if (!s->limit)
         return 0;
-    int failed = postbag_begin(w) || settings_get(w, s->limit, &limit);
+    int failed = postbag_begin(w) || settings_get(w, s->limit, &limit) ||
+                 raise_unsent(w, s, &json);
+    int may_change = !failed && !json && isfinite(value);
+    int is_high = may_change && value > limit;
 
-    if (!failed && value > limit)
+    if (is_high)
         failed = db_run(w, raise_sql, values, &json);
-    else if (!failed && value <= limit - s->hysteresis)
+    else if (may_change && value <= limit - s->hysteresis)
         failed = db_run(w, clear_sql, values, &json);
     if (!failed && json)
         failed = db_put(w, device, "evt/alarm", json, urgent);
+    int err = db_end(w, failed);
+
+    /* The value may be normal again before the outbox has room. */
+    if (err && is_high && json)
+        (void)db_end(w, postbag_begin(w) || db_run(w, keep_sql, values, NULL));
     sqlite3_free(json);
-    return db_end(w, failed);
+    return err;
 }

@@ -18,7 +18,8 @@ int sensor_record(struct postbag_writer *w, const char *device,
     const struct sensor *s, double value);
 
 /* Queues an urgent message if an alarm begins or ends.  Otherwise it writes
- * nothing.  The alarm is stored, so a restart does not repeat it. */
+ * nothing.  The alarm is stored, so a restart does not repeat it.  If the outbox is
+ * full, the alarm is kept, and a later call queues it even if it has ended. */
 int sensor_check_alarm(struct postbag_writer *w, const char *device,
     const struct sensor *s, double value);
 

@@ -50,6 +50,28 @@ static void nothing_is_stored_without_its_message(void **state)
     assert_string_equal(query(w, "SELECT count(*) FROM alarm"), "0");
 }
 
+static void alarm_that_ends_while_the_outbox_is_full_is_sent_later(void **state)
+{
+    const double values[] = {95, 99, 50, 97, 50};
+    struct postbag_writer *w = *state;
+
+    refuse_messages(w);
+    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+        (void)sensor_check_alarm(w, "gw1", &level, values[i]);
+    query(w, "DROP TRIGGER refuse");
+    /* The sensor may have failed meanwhile. */
+    assert_int_equal(sensor_check_alarm(w, "gw1", &level, (double)NAN), 0);
+    assert_string_equal(last_message(w),
+        "gw/gw1/evt/alarm"
+        " {\"sensor\":\"level\",\"value\":95.0,\"alarm\":\"raised\"}");
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(sensor_check_alarm(w, "gw1", &level, 50), 0);
+    assert_string_equal(last_message(w),
+        "gw/gw1/evt/alarm"
+        " {\"sensor\":\"level\",\"value\":50.0,\"alarm\":\"cleared\"}");
+    assert_string_equal(query(w, "SELECT count(*) FROM outbox"), "2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -57,6 +79,7 @@ int main(void)
         TEST(failed_sensor_reads_null),
         TEST(alarm_is_raised_and_cleared_once),
         TEST(nothing_is_stored_without_its_message),
+        TEST(alarm_that_ends_while_the_outbox_is_full_is_sent_later),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -69,6 +69,7 @@ class Site(stalls.Board):
             self.test.folder, f"dosing-{self.name}",
             [sys.executable, DOSING, self.ini], cwd=self.folder,
             env={"PYTHONPATH": str(backend.ROOT / "port/python"),
+                 "MOCK_HARDWARE": os.environ["MOCK_HARDWARE"] + self.name,
                  "PATH": os.path.dirname(self.command)}))
 
     def wait_table(self):

@@ -4,6 +4,7 @@
 No relay runs; the tests store the commands, and read the outbox.
 """
 import json
+import shutil
 import signal
 import subprocess
 import time
@@ -128,6 +129,17 @@ class Dosing:
         self.order(2)
         self.app()
         self.assertEqual(self.results(2)[2], "done")
+
+    def test_second_copy_with_another_database_does_not_start(self):
+        self.order(1)
+        self.app()
+        self.results(1)
+        other = shutil.copy(self.db_path, f"{self.folder}/other.db")
+        self.config.write_text(
+            self.config.read_text().replace(self.db_path, other))
+        second = self.app()
+        self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
+        self.assertIn("already running", second.err())
 
     def test_pump_stops_while_a_handler_is_stalled(self):
         self.order(100)

@@ -78,6 +78,26 @@ class Programs(harness.CliTest):
         self.assertEqual(process.returncode, 0, log())
         self.assertEqual(self.sql("SELECT count(*) FROM dose"), [(1,)])
 
+    def test_alarm_is_stored_once_the_outbox_has_room(self):
+        broker = harness.Broker(self.folder, "allow_anonymous true")
+        self.addCleanup(broker.stop)
+        config = self.write("gateway.ini", "".join((
+            f"[postbag]\ndb = {self.db}\nrun_dir = {self.run_dir}\n",
+            "max_rows = 8\nsource = /gateways/gw1\n",
+            f"[mqtt]\nuri = tcp://127.0.0.1:{broker.port}\nclient_id = gw1\n",
+            "[consumer commands]\nfilter = gw/gw1/cmd/#\n")))
+        self.ok("init", "-c", config)
+        self.ok("pause", self.db)
+        for _ in range(8):
+            self.ok("put", self.db, "filler", "-m", "x", "--priority", "1")
+        _, log = self.start("postbag_example_gateway", config)
+        harness.wait_for(lambda: log().count("outbox is full") >= 2,
+                         "a refused reading and a refused alarm")
+        self.ok("resume", self.db)
+        harness.wait_for(lambda: self.sql("SELECT 1 FROM alarm"), "the alarm")
+        self.assertEqual(
+            self.sql("SELECT level FROM reading WHERE level = 100"), [])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
