@@ -26,6 +26,7 @@ struct request {
      * ignore them, as pkcs11-provider does.  Anywhere else, they make us refuse the
      * URI. */
     unsigned is_from_pem;
+    unsigned is_check; /* the PIN file need not be readable yet */
 };
 
 static int refuse(struct postbag_fault *why, const char *what)
@@ -44,6 +45,13 @@ static int take_pin(
         return POSTBAG_OK;
     }
     value += text_prefix(value, strlen(value), "file:");
+    if (r->is_check) {
+        const char *flaw = postbag__paho_type_flaw(value, 0);
+
+        return flaw == NULL ? POSTBAG_OK
+                            : postbag__paho_refuse(why, POSTBAG_ELINK,
+                                  "key_file: pin-source: %s: %s", value, flaw);
+    }
     postbag__paho_bytes_free(&r->file);
     int err =
         postbag__paho_secret_read(&r->file, "key_file: pin-source", value, why);
@@ -80,6 +88,15 @@ static int parse(struct request *r, const char *uri, struct postbag_fault *why)
     return err;
 }
 
+static void clear(struct request *r)
+{
+    if (r->attributes != NULL)
+        explicit_bzero(r->attributes, r->size);
+    free(r->attributes);
+    free(r->uri);
+    postbag__paho_bytes_free(&r->file);
+}
+
 static int load(EVP_PKEY **out, struct request *r, const char *uri,
     struct postbag_fault *why)
 {
@@ -92,12 +109,16 @@ static int load(EVP_PKEY **out, struct request *r, const char *uri,
         err = postbag__paho_key_load(&a, why);
         *out = a.key;
     }
-    if (r->attributes != NULL)
-        explicit_bzero(r->attributes, r->size);
-    free(r->attributes);
-    free(r->uri);
-    postbag__paho_bytes_free(&r->file);
+    clear(r);
     return err;
+}
+
+int postbag__paho_pkcs11_has_flaw(const char *uri, struct postbag_fault *why)
+{
+    struct request r = {.is_check = 1};
+    int err = parse(&r, uri, why);
+    clear(&r);
+    return err == POSTBAG_ELINK;
 }
 
 int postbag__paho_pkcs11_load(

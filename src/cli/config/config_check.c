@@ -10,6 +10,7 @@
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/no_proxy.h"
+#include "flaws.h"
 #include "ini/check.h"
 #include "ini/command_line.h"
 
@@ -43,6 +44,25 @@ void config_warn_of_programs(const struct config *c, const char *name)
     }
 }
 
+int config_check_files(const struct config *c)
+{
+    struct postbag_fault why;
+
+    if (postbag__paho_has_flaw(&c->mqtt, &why)) {
+        why.code = POSTBAG_EINVAL;
+        return cli_exit_code(config_report_fault(c, c->path, &why));
+    }
+    for (int i = 0; i < c->section_count; i++) {
+        const struct section *s = &c->sections[i];
+
+        if (s->type == SECTION_FORWARD &&
+            postbag__paho_has_flaw(&s->keys.forward.mqtt, &why))
+            return cli_error(CLI_USAGE, "%s:%d: [forward %s]: %s", c->path,
+                s->line, s->name, why.text);
+    }
+    return CLI_OK;
+}
+
 int config_check(const struct config *c)
 {
     static struct config one;
@@ -57,6 +77,10 @@ int config_check(const struct config *c)
     }
     if (code == CLI_OK)
         code = forwards_check(&one);
+    if (code == CLI_OK)
+        code = config_check_files(&one);
+    if (code == CLI_OK && is_pattern)
+        code = databases_check_each(c, config_check_files);
     config_wipe(&one);
     if (code != CLI_OK)
         return code;

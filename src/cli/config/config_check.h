@@ -10,6 +10,10 @@
  * config_read does. */
 int config_check(const struct config *c);
 
+/* Refuse a mistake in the TLS or login files that waiting cannot cure.  `c` is the
+ * configuration of one database.  Returns an exit code. */
+int config_check_files(const struct config *c);
+
 /* Warn of each `exec` option whose program is missing.  That is no error, since
  * the program may be installed later.  `name` is the database's name, which
  * replaces %n in `exec`. */

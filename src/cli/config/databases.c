@@ -51,24 +51,58 @@ static int has_outbox(const struct config *c, const char *path)
     return cli_error(0, "%s: skipped: %s", path, why.text);
 }
 
-/* Adds the database at `path` to the list `out`.  Its name in the list is the
- * part of `path` that the * in option `db` matched.  Returns 1 if it was added,
- * and 0 if it was skipped. */
-static int add(struct databases *out, const struct config *c, const char *path)
+/* Copies the part of `path` that the * in option `db` matched to the zeroed `name`.
+ * Returns 0 if that part is empty or too long. */
+static int take_name(
+    char name[DATABASE_NAME], const struct config *c, const char *path)
 {
     const char *pattern = c->engine.db_path;
-    size_t before = strcspn(pattern, "*");
     size_t len = strlen(path) + 1 - strlen(pattern);
 
-    if (len == 0 || len >= DATABASE_NAME || out->count == DATABASES_MOST)
+    if (len == 0 || len >= DATABASE_NAME)
+        return 0;
+    memcpy(name, path + strcspn(pattern, "*"), len);
+    return 1;
+}
+
+/* Adds the database at `path` to the list `out`.  Returns 1 if it was added, and 0
+ * if it was skipped. */
+static int add(struct databases *out, const struct config *c, const char *path)
+{
+    char name[DATABASE_NAME] = "";
+
+    if (!take_name(name, c, path) || out->count == DATABASES_MOST)
         return cli_error(0,
             "%s: skipped: a * must match 1 to %d bytes, and at most %d "
             "databases",
             path, DATABASE_NAME - 1, DATABASES_MOST);
     if (!has_outbox(c, path))
         return 0;
-    memcpy(out->names[out->count++], path + before, len);
+    memcpy(out->names[out->count++], name, sizeof(name));
     return 1;
+}
+
+int databases_check_each(
+    const struct config *c, int (*check)(const struct config *one))
+{
+    static struct config one;
+    glob_t found = {0};
+    int code = CLI_OK;
+
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
+    (void)glob(c->engine.db_path, GLOB_NOESCAPE, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && code == CLI_OK; i++) {
+        char name[DATABASE_NAME] = "";
+
+        if (!take_name(name, c, found.gl_pathv[i]))
+            continue;
+        code = config_for(c, name, &one);
+        if (code == CLI_OK)
+            code = check(&one);
+        config_wipe(&one);
+    }
+    globfree(&found);
+    return code;
 }
 
 int databases_find(const struct config *c, struct databases *out)

@@ -32,6 +32,11 @@ int databases_check(const struct config *c);
  * in them.  Returns an exit code. */
 int databases_find(const struct config *c, struct databases *out);
 
+/* Call `check` with the configuration of each file that the wildcard in `db`
+ * matches, until one fails.  It opens no database.  Returns an exit code. */
+int databases_check_each(
+    const struct config *c, int (*check)(const struct config *one));
+
 /* Copy `c` to `out`, and replace * and %n with the name of the database at `path`.
  * Returns an exit code.  It fails if option `db` does not match `path`. */
 int databases_pick(

@@ -80,6 +80,12 @@ class Check(RelayCase):
         self.assertEqual(len(glob.glob(folders)), 1)
         self.assertNotIn("live state", firmware.stderr)
 
+    def test_firmware_opens_with_a_file_that_the_relay_refuses(self):
+        relay, firmware = self.both(
+            mqtt=f"username = u\npassword_file = {self.folder}")
+        self.assertEqual((relay[0], firmware[0]), (2, 0))
+        self.assertIn("is not a file", "\n".join(firmware[1]))
+
     def test_firmware_and_relay_give_the_same_warnings(self):
         relay, firmware = self.both(
             mqtt=f"username = u #1\npassword_file = {self.path('absent')}\n"
