@@ -49,8 +49,6 @@ struct inbox_run {
 /* Call this in the transaction that acquires the lease, so that no epoch lacks its
  * run.  If the disk is full, the relay goes on without a run. */
 POSTBAG_CHECK int postbag__run_add(struct inbox_run *r, int64_t epoch);
-/* Call this in a transaction that raises the epoch without a new owner. */
-POSTBAG_CHECK int postbag__runs_skip_epoch(struct db *db, const char *dest);
 /* Retries a run that postbag__mark_make could not store because of the write lock. */
 void postbag__run_step(struct inbox_run *r, int64_t now_us);
 int64_t postbag__run_deadline(const struct inbox_run *r);

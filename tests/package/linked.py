@@ -20,9 +20,11 @@ import sys
 # These inbox modules are linked into every program that has an engine, even
 # one that only sends. The reason is that another process may receive or pull
 # commands in the same database. So every engine checks the inbox's options,
-# stores the inbox's limits and purges old commands.
+# stores the inbox's limits and purges old commands. It may also detach a relay
+# that receives.
 FOR_ANY_ENGINE = ("identity/identity_options|versions/order|template"
-                  "|inbox_limit|inbox_retention|inbox_yield|retained")
+                  "|inbox_limit|inbox_retention|inbox_yield|retained"
+                  "|run_epoch")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
          "|engine/(reception|redelivery|registration)")
 ENGINE = ("engine/(?!writer_open$)|sender/|inbox/|maintenance/|recovery/"
