@@ -146,7 +146,8 @@ static int send_log_row(
  * reads those rows instead. */
 static int fetch(struct sender *s, int lane, int64_t seq, struct row *out)
 {
-    int64_t room = (int64_t)s->flow.allowed - s->flow.window.used;
+    int64_t room =
+        (int64_t)postbag__flow_slots(&s->flow, lane) - s->flow.window.used;
     struct row_range range = {.lane = lane,
         .seq = seq,
         .upto = lesser(s->cursor.lanes[lane].sent_hi, seq + room - 1)};

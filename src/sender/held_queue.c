@@ -378,8 +378,10 @@ int postbag__held_queue_may_send(const struct held_queue *h)
     const struct window *w = h->window;
     int rows = h->ended_count;
 
-    /* Without ended rows, the send window alone limits the repeats. */
-    for (uint32_t i = 0; i < w->size && h->ended_count > 0; i++)
+    /* Without ended rows, the send window limits the repeats, unless it has grown. */
+    if (rows == 0 && h->cursor->flow->extra == 0)
+        return 1;
+    for (uint32_t i = 0; i < w->size; i++)
         rows += w->slots[i].used && w->slots[i].is_held;
     return rows < HELD_GROUP;
 }

@@ -8,13 +8,13 @@
 
 #include "base/mem.h"
 
-int postbag__window_init(struct window *w, uint32_t size)
+int postbag__window_init(struct window *w, uint32_t capacity)
 {
     memset(w, 0, sizeof(*w));
-    w->slots = postbag__alloc(sizeof(*w->slots) * size);
+    w->slots = postbag__alloc(sizeof(*w->slots) * capacity);
     if (w->slots == NULL)
         return POSTBAG_ENOMEM;
-    w->size = size;
+    w->capacity = capacity;
     return POSTBAG_OK;
 }
 
@@ -27,6 +27,7 @@ void postbag__window_free(struct window *w)
 void postbag__window_restart(struct window *w, uint32_t generation)
 {
     memset(w->slots, 0, sizeof(*w->slots) * w->size);
+    w->size = 0;
     w->used = 0;
     w->more = 0;
     w->bytes = 0;
@@ -37,6 +38,8 @@ void postbag__window_restart(struct window *w, uint32_t generation)
 
 struct slot *postbag__window_take(struct window *w, uint32_t *token_out)
 {
+    if (w->used == w->size && w->size < w->capacity)
+        w->size++;
     for (uint32_t i = 0; i < w->size; i++) {
         struct slot *slot = &w->slots[i];
 
@@ -50,7 +53,7 @@ struct slot *postbag__window_take(struct window *w, uint32_t *token_out)
         *token_out = w->generation << 16 | i;
         return slot;
     }
-    assert(w->used == w->size);
+    assert(w->used == w->capacity);
     return NULL;
 }
 

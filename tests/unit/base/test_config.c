@@ -169,6 +169,9 @@ PLAIN_CASE(test_defaults_are_within_their_ranges)
          * topic that the broker forbids. */
         if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
             continue;
+        /* A window of 0 adapts to the link. */
+        if (strcmp(o->name, "window") == 0 && o->number == 0)
+            continue;
         /* The source is derived from the client ID. */
         if (strcmp(o->name, "source") == 0)
             continue;
@@ -230,7 +233,7 @@ PLAIN_CASE(test_struct_size_decides_which_fields_are_read)
     /* This value is invalid, but it is ignored: it lies beyond struct_size. */
     from.window = 7;
     assert_ok(postbag__config_copy(&c, &from, NULL));
-    assert_int_equal(c.window, 64);
+    assert_int_equal(c.window, 0);
     postbag__config_free(&c);
     memset(&newer, 0, sizeof(newer));
     newer.c = least();

@@ -60,7 +60,8 @@ CASE(test_relay_saves_progress_beside_a_writer_that_never_pauses)
         sent = (int64_t)postbag__sender_status(r->sender).sends;
         /* After a crash, the relay would resend every row above the saved cursor.
          * So that cursor must stay close to the last row sent. */
-        assert_true(sent - saved_cursor() <= 3 * (int64_t)r->config.window + 1);
+        assert_true(
+            sent - saved_cursor() <= 3 * (int64_t)window_base(&r->config) + 1);
     }
     (void)sqlite3_vfs_unregister(&sleeper);
     assert_true(saved_cursor() >= MESSAGES * 95 / 100);
