@@ -40,6 +40,10 @@ static const char *remedy_for(const struct flow *f)
             ? p->max_inflight_bytes != 0
             : p->max_inflight != 0 && f->allowed >= p->max_inflight)
         return "the service allows no more, so put fewer messages";
+    if (f->reached == FLOW_LIMIT_BROKER &&
+        postbag__flow_slots(f, 0) == f->window.capacity)
+        return "raise the option window and the broker's Receive Maximum"
+               " (mosquitto: max_inflight_messages)";
     if (f->reached == FLOW_LIMIT_BROKER)
         return "raise the broker's Receive Maximum"
                " (mosquitto: max_inflight_messages)";

@@ -28,6 +28,16 @@ CASE(test_log_names_the_brokers_limit_once)
     assert_null(strstr(b->r.log, GROWS));
 }
 
+CASE(test_log_names_both_limits_if_they_are_equal)
+{
+    b->r.options.window = 20;
+    b->r.out->link.receive_max = 20;
+    (void)wire_up(b, FAST);
+    put_steadily(b, 25, 50, 100, 0);
+    assert_non_null(strstr(b->r.log, "raise the option window and"));
+    assert_non_null(strstr(b->r.log, "max_inflight_messages"));
+}
+
 CASE(test_log_names_the_window_also_for_urgent_messages)
 {
     b->r.options.window = 16;
