@@ -57,6 +57,11 @@ class DefaultSource(RelayCase):
             self.port, f"gw-{dest}",
             f"[postbag]\ndest = {dest}\nkeep_rows = 9\n{line}"))
 
+    def store_source(self, dest):
+        """With nothing to send, `--once` may end before it has the lease."""
+        self.put("t/a", "first")
+        self.send_to(dest)
+
     def test_destinations_share_a_source_whichever_starts_first(self):
         for order in ("main", "other"), ("other", "main"):
             self.db = self.path(f"{order[0]}-first.db")
@@ -87,7 +92,7 @@ class DefaultSource(RelayCase):
                 self.assertEqual(self.send_to(dest, line), {(str(n), OLD)})
 
     def test_destination_follows_a_relay_that_fell_back(self):
-        self.send_to("main")
+        self.store_source("main")
         self.ok("dest", "add", self.db, "other")
         self.put("t/a", "1")
         self.assertEqual(self.send_to("main") | self.send_to("other"),
@@ -95,13 +100,14 @@ class DefaultSource(RelayCase):
         self.put("t/a", "2")
         self.assertEqual(self.send_to("main", AS_0_11) | self.send_to("other"),
                          {("2", OLD)})
-        self.ok("replay", self.db, "--dest", "other", "--from", "1")
+        self.ok("replay", self.db, "--dest", "other", "--from", "2")
         self.assertEqual(self.send_to("other"), {("1", MAIN), ("2", OLD)})
 
     def test_backlog_keeps_the_source_of_a_removed_destination(self):
-        self.send_to("main")
+        self.store_source("main")
         self.ok("dest", "add", self.db, "other")
-        self.send_to("other")
+        self.store_source("other")
+        self.send_to("main")
         self.put("t/a", "1")
         self.assertEqual(self.send_to("main"), {("1", MAIN)})
         self.ok("dest", "remove", self.db, "main", "--yes")
