@@ -130,7 +130,8 @@ class Config(CliTest):
             self.assertEqual(len(table), len(set(table)))
         for key in ("db", "window", "reply_topics", "uri", "key_password"):
             self.assertIn(key, keys)
-        self.assertRegex(text, r"\| `window` \| `64` \| `16..1000` messages \|")
+        self.assertIn("| `lane_share` | `8` | `2..1000` messages |", text)
+        self.assertRegex(text, r"`window` \| `0` \| `16..1000` .*unset: 64")
         self.assertRegex(text, r"\| `dest` \| `main` \| 1..64 bytes \|")
 
 
