@@ -57,8 +57,7 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
     uint32_t window = w->p.config.window != 0 ? w->p.config.window : 64;
 
     return (w->acl.is_disk_tight || w->acl.was_disk_tight) && m->acked == 0 &&
-           m->state == 0 &&
-           m->seq > w->seen.lanes[m->lane].acked + window;
+           m->state == 0 && m->seq > w->seen.lanes[m->lane].acked + window;
 }
 
 /* Schedules the broker's answer to a packet that the ACL denies. denial_mode
