@@ -15,8 +15,7 @@
 /* Set it to zero to forget what the link has carried. */
 struct window_growth {
     /* What has been acknowledged since the current span began. */
-    int64_t began_us;
-    uint32_t bytes, packets;
+    int64_t began_us, bytes, packets;
     uint32_t carried; /* the window that the last span has earned */
 };
 

@@ -30,7 +30,15 @@ static void grow(struct bench *b)
 
 CASE(test_window_grows_to_256_with_receipts)
 {
-    assert_in_range(most_in_flight(b, 0), 254, 256);
+    (void)wire_up(b, FAST);
+    wire_put(b, "t", BACKLOG, 10, 0);
+    wire_run_ms(b, 16000);
+    assert_in_range(b->r.out->most_in_flight, 254, 256);
+}
+
+CASE(test_window_grows_less_for_larger_packets)
+{
+    assert_in_range(most_in_flight(b, 0), 200, 210);
 }
 
 CASE(test_receipts_keep_up_with_a_grown_window)
@@ -157,7 +165,7 @@ CASE(test_window_shrinks_when_the_link_collapses)
     grow(b);
     wire.rate = SLOW;
     wire_run_alarms(b, 30);
-    assert_in_range(wire.worst_alarm_ms, 600, 9000);
+    assert_in_range(wire.worst_alarm_ms, 600, 8000);
     b->r.out->most_in_flight = 0;
     wire_run_alarms(b, 10);
     assert_in_range(b->r.out->most_in_flight, 1, 64);
