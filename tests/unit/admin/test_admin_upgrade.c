@@ -34,10 +34,15 @@ static void start_empty(struct bench *b)
 CASE(test_init_creates_all_tables_or_none)
 {
     static const char count[] = "SELECT count(*) FROM sqlite_schema";
-    int64_t all = sql_get(b->w.t.app, count) + 1;
     struct postbag_admin_config c;
     int64_t found = 1;
 
+    start_empty(b);
+    c = config_of(b);
+    assert_ok(postbag_admin_init(&c, 0, NULL));
+    int64_t all = sql_get(b->w.t.app, count);
+
+    assert_true(all > 1);
     start_empty(b);
     c = config_of(b);
     fail_with = POSTBAG_EIO;
