@@ -29,7 +29,8 @@ class Case(RelayCase):
                 "pkey -in own.key -aes128 -passout pass:word -out locked.key"):
             subprocess.run(["openssl", *line.split()], check=True,
                            capture_output=True)
-        os.mkdir("folder", 0o700)
+        os.mkdir("folder")
+        os.chmod("folder", 0o755)  # Docker creates it so.
         os.mkfifo("fifo", 0o600)
         os.symlink("loop", "loop")
         os.symlink("absent", "dangling")
