@@ -302,7 +302,9 @@ class From010(Case):
     version = "0.1.0"
 
     def test_no_work_is_lost_or_repeated_by_upgrade_and_rollback(self):
-        self.configure()
+        # The line `source` is the upgrade step for repeated replies.
+        source = "/gateways/postbag"
+        self.configure(source=source)
         self.begin_turn()
         example = self.start_program(
             released.program("0.1.0", "postbag_example_relay"),
@@ -329,7 +331,7 @@ class From010(Case):
         self.end(relay)
 
         self.commands, self.messages = everything
-        self.configure(sections=VALVE)
+        self.configure(source=source, sections=VALVE)
         self.work(rig.COMMAND)
         self.roll_back_and_finish()
 
