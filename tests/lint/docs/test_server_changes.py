@@ -16,6 +16,8 @@ SECOND_WORKER = pages.section(pages.read("docs/backend/operations.md"),
                               "### A second worker")
 USE_LOCALHOST = pages.only_block(
     "docs/upgrading.md", "### Let the workers use localhost", "sh")
+ALLOW_LIVE = pages.only_block(
+    "docs/upgrading.md", "### Allow live values", "sh")
 BROKER = "mqtts://broker.example.com:8883"
 READY = "curl -s -w ' %{http_code}' localhost:8080/ready"
 READINGS = "SELECT count(*) FROM postbag_message WHERE topic LIKE '%/level'"
@@ -155,6 +157,7 @@ class ServerOfRelease091(Case):
         self.shell.commands(USE_LOCALHOST)
         self.assertEqual(self.shell.output(options), old_options.replace(
             "broker.example.com", "localhost"))
+        self.shell.commands(ALLOW_LIVE)
         self.assert_live_values_reach_only_their_reader()
         self.assert_clone_takes_nothing()
 
@@ -195,7 +198,7 @@ class StoppedWorker(Case):
     def test_changes_of_the_manual_and_log_rotation_lose_nothing(self):
         self.assert_loses_nothing(
             self.ROTATE, *re.findall("`(systemctl.*mosquitto)`", guide.ACCESS),
-            USE_LOCALHOST)
+            USE_LOCALHOST, ALLOW_LIVE)
 
 
 class StoppedWorkerOfRelease0100(StoppedWorker):
