@@ -14,6 +14,7 @@
 #include <pthread.h>
 #include <sqlite3.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -24,7 +25,8 @@
 
 typedef int fcntl_call(int fd, int command, ...);
 
-/* What SQLite called before, which may be somebody else's hook. */
+/* What SQLite called before, which may be somebody else's hook.  Each call needs
+ * atomic_load, because GCC reads an atomic pointer plainly when it is called. */
 static fcntl_call *_Atomic fcntl_next;
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -67,9 +69,9 @@ static int set_lock(int fd, int command, struct twin *t, struct flock *lock)
     /* A lock that began as a POSIX lock must end as one. */
     if ((t->held & bits) == 0 &&
         (is_unlock || bits == 0 || !t->claim->uses_twins))
-        return fcntl_next(fd, command, lock);
+        return atomic_load(&fcntl_next)(fd, command, lock);
     lock->l_pid = 0;
-    int result = fcntl_next(
+    int result = atomic_load(&fcntl_next)(
         t->file.fd, command == F_SETLKW ? F_OFD_SETLKW : F_OFD_SETLK, lock);
     if (result == 0 && is_unlock)
         t->held &= ~bits;
@@ -87,15 +89,15 @@ static int on_fcntl(int fd, int command, ...)
     void *argument = va_arg(rest, void *);
     va_end(rest);
     if (command != F_SETLK && command != F_SETLKW && command != F_GETLK)
-        return fcntl_next(fd, command, argument);
+        return atomic_load(&fcntl_next)(fd, command, argument);
     struct flock *lock = argument;
     struct twin *t = postbag__twins_find(fd);
     if (t != NULL && command != F_GETLK)
         return set_lock(fd, command, t, lock);
     if (t == NULL || !t->claim->uses_twins)
-        return fcntl_next(fd, command, lock);
+        return atomic_load(&fcntl_next)(fd, command, lock);
     lock->l_pid = 0;
-    return fcntl_next(t->file.fd, F_OFD_GETLK, lock);
+    return atomic_load(&fcntl_next)(t->file.fd, F_OFD_GETLK, lock);
 }
 
 /* ---- installing ---- */

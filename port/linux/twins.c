@@ -3,6 +3,7 @@
 #include "twins.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/select.h>
@@ -276,13 +277,13 @@ static void release(struct twin *t)
 
     for (struct entry *e = entries; e != NULL; e = e->next)
         if (e->twin == t && e->is_kept) {
-            (void)close_next(e->fd);
+            (void)atomic_load (&close_next)(e->fd);
             remove_entry(e);
         }
     if (is_needed(t))
         return;
     if (postbag__linux_links(&t->file) >= 0)
-        (void)close_next(t->file.fd);
+        (void)atomic_load (&close_next)(t->file.fd);
     while (*at != t)
         at = &(*at)->next;
     *at = t->next;
@@ -329,7 +330,7 @@ int postbag__twins_close(int fd)
     else if (e != NULL)
         remove_entry(e);
     leave();
-    return e != NULL && is_claimed ? 0 : close_next(fd);
+    return e != NULL && is_claimed ? 0 : atomic_load(&close_next)(fd);
 }
 
 /* Returns a kept descriptor that serves for this call of open(), or -1. */
@@ -360,7 +361,7 @@ int postbag__twins_open(const char *path, int flags, int mode)
 
     if (fd >= 0)
         return fd;
-    fd = open_next(path, flags, mode);
+    fd = atomic_load(&open_next)(path, flags, mode);
     /* The number's last file was closed behind our back. */
     struct entry *stale = fd < 0 ? NULL : entry_of(fd);
     if (stale != NULL)
