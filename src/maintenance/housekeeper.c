@@ -32,8 +32,9 @@ enum {
     /* The database file is shrunk only if its free pages add up to at least this
      * many bytes.  A smaller amount would soon be reused. */
     SHRINK_FROM_BYTES = 1024 * 1024,
-    /* A backlog counts as drained when fewer than this many rows are waiting. */
+    /* A backlog counts as drained when fewer rows and bytes than these wait. */
     DRAINED_ROWS = 256,
+    DRAINED_BYTES = DB_AHEAD_BYTES,
     SHRINK_STEP_US = 5 * 1000,
     SHRINK_CHECK_US = 4 * 1000 * 1000
 };
@@ -181,8 +182,11 @@ static int should_shrink(struct housekeeper *h)
         return 0;
     return SQL_FIND(h->db,
         "SELECT 1 FROM pragma_freelist_count"
-        " WHERE freelist_count > ?1 AND " ROWS_WAIT("") " < ?2",
-        SQL_INT(DB_AHEAD_BYTES / r->page_size), SQL_INT(DRAINED_ROWS));
+        " WHERE freelist_count > ?1 AND " ROWS_WAIT("") " < ?2"
+                                                        " AND " BYTES_WAIT(
+                                                            "") " < ?3",
+        SQL_INT(DB_AHEAD_BYTES / r->page_size), SQL_INT(DRAINED_ROWS),
+        SQL_INT(DRAINED_BYTES));
 }
 
 static int free_some_pages(struct housekeeper *h)
