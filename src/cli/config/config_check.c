@@ -44,15 +44,29 @@ void config_warn_of_programs(const struct config *c, const char *name)
     }
 }
 
-int config_check_files(const struct config *c)
+static int check_uplink_files(const struct config *c)
 {
     struct postbag_fault why;
 
-    if (postbag__paho_has_flaw(&c->mqtt, &why)) {
-        why.code = POSTBAG_EINVAL;
-        return cli_exit_code(config_report_fault(c, c->path, &why));
-    }
-    for (int i = 0; i < c->section_count; i++) {
+    if (!postbag__paho_has_flaw(&c->mqtt, &why))
+        return CLI_OK;
+    why.code = POSTBAG_EINVAL;
+    return cli_exit_code(config_report_fault(c, c->path, &why));
+}
+
+int config_check_files_at_start(const struct config *c, int is_once)
+{
+    return is_once || config_count(c, SECTION_FORWARD) == 0
+               ? check_uplink_files(c)
+               : CLI_OK;
+}
+
+int config_check_files(const struct config *c)
+{
+    struct postbag_fault why;
+    int code = check_uplink_files(c);
+
+    for (int i = 0; i < c->section_count && code == CLI_OK; i++) {
         const struct section *s = &c->sections[i];
 
         if (s->type == SECTION_FORWARD &&
@@ -60,7 +74,7 @@ int config_check_files(const struct config *c)
             return cli_error(CLI_USAGE, "%s:%d: [forward %s]: %s", c->path,
                 s->line, s->name, why.text);
     }
-    return CLI_OK;
+    return code;
 }
 
 int config_check(const struct config *c)

@@ -567,9 +567,10 @@ int served_apply(struct served *d, const struct config *c)
         code = cli_exit_code(ini_check_session(&own));
     if (code == CLI_OK)
         code = forwards_check(&own);
+    if (code == CLI_OK && d->postbag == NULL)
+        code = config_check_files_at_start(&own, d->args->once != 0);
     /* An engine that keeps its configuration goes on, whatever its files are now. */
-    if (code == CLI_OK && (d->postbag == NULL ||
-                              config_digest(&own) != config_digest(&d->config)))
+    else if (code == CLI_OK && config_digest(&own) != config_digest(&d->config))
         code = config_check_files(&own);
     int is_done = code != CLI_OK || change_in_place(d, &own);
     config_wipe(&own);

@@ -10,9 +10,13 @@ from pathlib import Path
 
 from harness import OK, USAGE, Relay, RelayCase, need, wait_for
 
+import mqtt5
+
 NOWHERE = "ssl://127.0.0.1:1"
 OWN = "cert_file = own.pem\nkey_file = "
 TOKEN = OWN + "pkcs11:object=dev"
+FLAWED_FORWARD = ("client_id = gw\n[forward a]\nuri = ssl://127.0.0.1:2\n"
+                  "filter = a\nca_file = folder")
 
 
 class Case(RelayCase):
@@ -97,11 +101,10 @@ class Refused(Case):
             with self.subTest(more):
                 self.assert_refused(TOKEN + more, cause)
 
-    def test_forward(self) -> None:
-        self.assert_refused(
-            "client_id = gw\n[forward a]\nuri = ssl://127.0.0.1:2\n"
-            "filter = a\nca_file = folder",
-            "gw.ini:8: [forward a]: ca_file: folder: is a folder")
+    def test_check_covers_a_forward_section(self) -> None:
+        self.refused(
+            USAGE, "gw.ini:8: [forward a]: ca_file: folder: is a folder",
+            "relay", "--check", "-c", self.ini(FLAWED_FORWARD))
 
     def test_one_of_several_databases_stops_no_other(self) -> None:
         for name in "folder", "own.pem":
@@ -125,6 +128,35 @@ class Refused(Case):
         wait_for(lambda: "the old configuration" in relay.log_text(), "reload")
         self.assertEqual(relay.stop(), OK)
         self.assertEqual(relay.log_text().count("relaying"), 1)
+
+
+class Forwarding(Case):
+    """A flaw of one link must not stop the others."""
+
+    def test_outbox_is_sent_despite_a_flawed_section(self) -> None:
+        broker = self.broker()
+        seen = []
+        reader = mqtt5.Client(broker.port, "reader", "t/+", seen.append)
+        self.addCleanup(reader.close)
+        ini = self.ini(FLAWED_FORWARD, broker.uri())
+        self.put("t/a", "1")
+        result = self.run_cli("relay", "--once", "-c", ini)
+        self.assertEqual(result.returncode, OK, result.err)
+        self.put("t/a", "2")
+        relay = self.start(ini)
+        relay.wait_err("forward a: ca_file: folder")
+        wait_for(lambda: reader.barrier() or len(seen) == 2, "both messages")
+        self.assertEqual(relay.stop(), OK)
+
+    def test_local_broker_is_read_despite_a_flawed_uplink(self) -> None:
+        ini = self.ini("client_id = gw\nca_file = folder\n[forward a]\n"
+                       f"uri = {self.broker().uri()}\nfilter = a")
+        for flag in "--check", "--once":
+            self.refused(USAGE, "is a folder", "relay", "-c", ini, flag)
+        relay = self.start(ini)
+        relay.wait_err("link: ca_file: folder")
+        relay.wait_err("subscribed to a at the local broker")
+        self.assertEqual(relay.stop(), OK)
 
 
 class Awaited(Case):
