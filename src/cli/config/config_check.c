@@ -44,7 +44,7 @@ void config_warn_of_programs(const struct config *c, const char *name)
     }
 }
 
-static int check_uplink_files(const struct config *c)
+int config_check_uplink_files(const struct config *c)
 {
     struct postbag_fault why;
 
@@ -54,17 +54,10 @@ static int check_uplink_files(const struct config *c)
     return cli_exit_code(config_report_fault(c, c->path, &why));
 }
 
-int config_check_files_at_start(const struct config *c, int is_once)
-{
-    return is_once || config_count(c, SECTION_FORWARD) == 0
-               ? check_uplink_files(c)
-               : CLI_OK;
-}
-
 int config_check_files(const struct config *c)
 {
     struct postbag_fault why;
-    int code = check_uplink_files(c);
+    int code = config_check_uplink_files(c);
 
     for (int i = 0; i < c->section_count && code == CLI_OK; i++) {
         const struct section *s = &c->sections[i];

@@ -13,10 +13,9 @@ int config_check(const struct config *c);
 /* Refuse a mistake in the TLS or login files that waiting cannot cure.  `c` is the
  * configuration of one database.  Returns an exit code. */
 int config_check_files(const struct config *c);
-/* Like config_check_files, but refuse only a relay that could do no work.  One that
- * forwards can still store local messages, or send its outbox.  Its flawed link logs the
- * cause at each attempt.  With is_once, no [forward] section connects. */
-int config_check_files_at_start(const struct config *c, int is_once);
+/* Like config_check_files, but leave out the [forward] sections.  A relay starts
+ * despite a mistake in one of those, because it can still send its outbox. */
+int config_check_uplink_files(const struct config *c);
 
 /* Warn of each `exec` option whose program is missing.  That is no error, since
  * the program may be installed later.  `name` is the database's name, which

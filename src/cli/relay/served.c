@@ -568,7 +568,7 @@ int served_apply(struct served *d, const struct config *c)
     if (code == CLI_OK)
         code = forwards_check(&own);
     if (code == CLI_OK && d->postbag == NULL)
-        code = config_check_files_at_start(&own, d->args->once != 0);
+        code = config_check_uplink_files(&own);
     /* An engine that keeps its configuration goes on, whatever its files are now. */
     else if (code == CLI_OK && config_digest(&own) != config_digest(&d->config))
         code = config_check_files(&own);

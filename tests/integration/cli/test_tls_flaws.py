@@ -131,8 +131,6 @@ class Refused(Case):
 
 
 class Forwarding(Case):
-    """A flaw of one link must not stop the others."""
-
     def test_outbox_is_sent_despite_a_flawed_section(self) -> None:
         broker = self.broker()
         seen = []
@@ -146,16 +144,6 @@ class Forwarding(Case):
         relay = self.start(ini)
         relay.wait_err("forward a: ca_file: folder")
         wait_for(lambda: reader.barrier() or len(seen) == 2, "both messages")
-        self.assertEqual(relay.stop(), OK)
-
-    def test_local_broker_is_read_despite_a_flawed_uplink(self) -> None:
-        ini = self.ini("client_id = gw\nca_file = folder\n[forward a]\n"
-                       f"uri = {self.broker().uri()}\nfilter = a")
-        for flag in "--check", "--once":
-            self.refused(USAGE, "is a folder", "relay", "-c", ini, flag)
-        relay = self.start(ini)
-        relay.wait_err("link: ca_file: folder")
-        relay.wait_err("subscribed to a at the local broker")
         self.assertEqual(relay.stop(), OK)
 
 
