@@ -32,9 +32,8 @@ enum {
     /* The database file is shrunk only if its free pages add up to at least this
      * many bytes.  A smaller amount would soon be reused. */
     SHRINK_FROM_BYTES = 1024 * 1024,
-    /* A backlog counts as drained when fewer rows and bytes than these wait. */
+    /* A backlog counts as drained when fewer than this many rows are waiting. */
     DRAINED_ROWS = 256,
-    DRAINED_BYTES = DB_AHEAD_BYTES,
     SHRINK_STEP_US = 5 * 1000,
     SHRINK_CHECK_US = 4 * 1000 * 1000
 };
@@ -182,11 +181,8 @@ static int should_shrink(struct housekeeper *h)
         return 0;
     return SQL_FIND(h->db,
         "SELECT 1 FROM pragma_freelist_count"
-        " WHERE freelist_count > ?1 AND " ROWS_WAIT("") " < ?2"
-                                                        " AND " BYTES_WAIT(
-                                                            "") " < ?3",
-        SQL_INT(DB_AHEAD_BYTES / r->page_size), SQL_INT(DRAINED_ROWS),
-        SQL_INT(DRAINED_BYTES));
+        " WHERE freelist_count > ?1 AND " ROWS_WAIT("") " < ?2",
+        SQL_INT(DB_AHEAD_BYTES / r->page_size), SQL_INT(DRAINED_ROWS));
 }
 
 static int free_some_pages(struct housekeeper *h)
@@ -207,17 +203,19 @@ static int free_some_pages(struct housekeeper *h)
 static int shrink(struct housekeeper *h, int64_t now_us)
 {
     int was_shrinking = h->is_shrinking;
+    int64_t least = h->has_second_look ? 0 : SHRINK_FROM_BYTES;
     int result;
 
     if (!h->space.may_shrink || now_us < h->shrink_us)
         return 0;
     if (!was_shrinking &&
-        (h->purger.purge.more ||
-            h->space.room.free_page_bytes < SHRINK_FROM_BYTES))
+        (h->purger.purge.more || h->space.room.free_page_bytes < least))
         return 0;
     result = should_shrink(h);
     if (result < 0)
         return result;
+    if (!was_shrinking)
+        h->has_second_look = result && !h->has_second_look;
     h->is_shrinking = result;
     h->shrink_us =
         now_us + (h->is_shrinking ? SHRINK_STEP_US : SHRINK_CHECK_US);

@@ -69,6 +69,9 @@ struct housekeeper {
     /* Set while the database file is being shrunk, to return its free pages to the
      * file system. */
     int is_shrinking;
+    /* Set from the start of a shrink until one further check.  That check takes the
+     * pages of the backlog's last rows, which may be purged after the shrink. */
+    int has_second_look;
     int64_t shrink_us; /* time of the next shrink step or check */
 
     struct disk_space space;
