@@ -270,6 +270,9 @@ class Long(Case):
     def test_an_idle_worker_runs_few_sql_statements(self):
         worker = self.worker(
             "--alone", url=self.url + "&options=-clog_statement%3Dall")
+        rig.wait_for(
+            lambda: "DELETE FROM postbag_deadline" in self.server.output(),
+            "the clean-up at the start has ended", interval=0.1)
         before, began = len(self.server.output()), time.monotonic()
         time.sleep(6)
         statements = len(re.findall("LOG:|;", self.server.output()[before:]))
