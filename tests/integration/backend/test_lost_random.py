@@ -14,6 +14,7 @@ import time
 
 import rig
 import stalls
+from postbag_backend.store.doubts import WEEK_MS
 from stalls import WITHDRAWN, Mode
 
 ROUNDS = 40 if rig.PROVE else 12 if rig.FULL else 3
@@ -270,6 +271,23 @@ class Forgetful(Run):
         if moment == "before":
             self.start_worker()
         return new
+
+    def settle(self):
+        super().settle()
+        if self.counts["round"] % 3 == 0:
+            self.note("a week passes")
+            self.age_alarm()
+
+    def age_alarm(self):
+        """For a week after a server's restore, a gateway that was replaced
+        meanwhile gets no withdrawals. Soon that would be all gateways."""
+        with self.db.transaction():
+            for table, column in (
+                    ("break", "noted"), ("alarm", "noted"), ("doubt", "since"),
+                    ("doubt", "cleared"), ("doubt", "lost")):
+                self.db.run(
+                    f"UPDATE postbag_{table} SET {column}_ms = {column}_ms - ?"
+                    f" WHERE {column}_ms > 0", WEEK_MS)
 
     def restore_server(self):
         self.check()
