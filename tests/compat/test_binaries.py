@@ -47,6 +47,12 @@ class WithTodaysLibraries:
 
 
 class Examples(WithTodaysLibraries, test_examples.Compiled):
+    @classmethod
+    def setUpClass(cls):
+        """The build runs its own command, which needs its own libraries."""
+        super().setUpClass()
+        released_build()
+
     def program(self, name):
         program, = released_build().glob(f"bin/postbag_*{name}")
         if name not in ("readings", "commands"):  # These use only SQLite.
