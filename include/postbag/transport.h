@@ -222,7 +222,7 @@ struct postbag_transport_ops {
         struct postbag_transport *t, const char *const *filters, size_t count);
     /** Close the connection.  If `abort` is 0, send DISCONNECT first.
         Otherwise send none, so that the broker publishes the last will.  Blocks
-        until the connection is fully released, perhaps for a few hundred ms.
+        until the connection is fully released, perhaps for about a second.
         Never called from an event callback. */
     void (*disconnect)(struct postbag_transport *t, unsigned abort);
     /** Free a disconnected transport. */

@@ -164,14 +164,6 @@ unsigned postbag__paho_arrived_qos(struct postbag_transport *base)
     return postbag__paho_of(base)->arrived_qos;
 }
 
-static unsigned is_shut(struct paho *t)
-{
-    pthread_mutex_lock(&t->lock);
-    unsigned shut = t->is_shut;
-    pthread_mutex_unlock(&t->lock);
-    return shut;
-}
-
 int postbag__paho_on_message(
     void *ctx, char *topic, int topic_len, MQTTAsync_message *m)
 {
@@ -180,7 +172,7 @@ int postbag__paho_on_message(
     const MQTTLenString name = {
         topic_len > 0 ? topic_len : (int)strlen(topic), topic};
     postbag__paho_path_note_packet(t);
-    if (!is_shut(t) && hand_up(t, &name, m) < 0)
+    if (!postbag__paho_socket_is_shut(t) && hand_up(t, &name, m) < 0)
         postbag__paho_link_drop(t, POSTBAG_ELINK, 0,
             "could not store an incoming message; the broker will resend it");
     MQTTAsync_freeMessage(&m);

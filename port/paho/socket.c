@@ -84,6 +84,14 @@ void postbag__paho_socket_shut(struct paho *t)
     pthread_mutex_unlock(&t->lock);
 }
 
+unsigned postbag__paho_socket_is_shut(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    unsigned shut = t->is_shut;
+    pthread_mutex_unlock(&t->lock);
+    return shut;
+}
+
 static int state_of(struct paho *t, int fd)
 {
     struct pollfd p = {.fd = fd, .events = POLLOUT | POLLRDHUP};
