@@ -279,17 +279,25 @@ class Unit(unittest.TestCase):
         self.assert_relays("app", db)
         self.assertTrue(backend.received(f"{self.prefix}/early"))
 
-    def test_relay_resumes_when_the_wal_is_writable_again(self):
+    def assert_resumes_after_chown(self, mode, said):
+        """Gives the WAL to another user, with this mode, and then back."""
         make_var_writable()
         guest.run("mkdir /data/gw; postbag init /data/gw/a.db;"
+                  f"chmod {mode} /data/gw/a.db*;"
                   "chown firmware: /data/gw /data/gw/a.db;"
                   "chown app: /data/gw/a.db-wal /data/gw/a.db-shm")
         self.configure("a", "/data/gw/a.db", "User=firmware")
         self.systemctl("start --no-block", "a")
-        wait_for("the relay says why it waits",
-                 lambda: "Permission denied: waiting" in self.journal("a"))
+        wait_for("the relay names the cause", lambda: said in self.journal("a"))
         guest.run("chown firmware: /data/gw/*")
         self.assert_relays("firmware", "/data/gw/a.db")
+
+    def test_relay_resumes_when_the_wal_is_writable_again(self):
+        self.assert_resumes_after_chown("644", "Permission denied: waiting")
+
+    def test_relay_is_restarted_until_the_wal_is_readable_again(self):
+        self.assert_resumes_after_chown(
+            "640", "unable to open database file: /data/gw/a.db-wal: Permission")
 
 
 if __name__ == "__main__":
