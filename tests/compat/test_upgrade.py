@@ -20,6 +20,7 @@ the first turn, and from the last release afterwards.
 """
 import collections
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -438,6 +439,12 @@ class From030(From020):
         rig.wait_for(lambda: self.db.rows(
             "SELECT 1 FROM inbox WHERE topic = ?", self.incoming[-1]),
             "it is stored")
+        # A kill before the broker has the PUBACK would repeat the message, as
+        # the manual allows for one without an id.
+        client, mid = re.findall(
+            rf"Sending PUBLISH to (\S+) \(.*, m(\d+), '{self.incoming[-1]}'",
+            self.mosquitto.err())[-1]
+        self.mosquitto.wait_err(f"Received PUBACK from {client} (Mid: {mid},")
         super().leave_backlog(build, relay)
         self.local.restart()
         self.send_inwards()
