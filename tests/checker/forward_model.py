@@ -315,6 +315,21 @@ def stays_local(view, local_topic, local_payload):
         for crossing in crossings(sections, LOCAL, local_topic))
 
 
+def returned_after_conflict(view, one, forwarded_payload):
+    """Whether the local value `one` is back at the local broker because both
+    sides changed its topic, after a newer local value had been forwarded.
+
+    A `both` rule then copies the remote broker's value, which may be `one`.
+    Another section must not forward that copy, so it keeps the newer value."""
+    newer = view.by_payload.get(forwarded_payload)
+    return newer and (newer.side, newer.topic) == (LOCAL, one.topic) \
+        and newer.at > one.at \
+        and view.has_arrived(LOCAL, one.topic, one.payload) and any(
+            rival.side == REMOTE and rival.retain and rival.at > one.at
+            and view.has_arrived(LOCAL, one.topic, rival.payload)
+            for rival in view.history.published)
+
+
 @rule("F4", "a retained value differs between the brokers")
 def diverged(view, values):
     """Yields each retained value that should have been forwarded, but that the
@@ -350,6 +365,9 @@ def diverged(view, values):
                 there = values[1 - side].get(other)
                 if side == REMOTE and (topic in exempt
                                        or stays_local(view, other, there)):
+                    continue
+                if side == LOCAL and not crossings(sections, REMOTE, other) \
+                        and returned_after_conflict(view, one, there):
                     continue
                 if there != payload:
                     yield (f"{one}, but {SIDES[1 - side]} {other} has"

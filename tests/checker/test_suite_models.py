@@ -207,6 +207,18 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.assertTrue(forward_model.diverged(View(self.history), values))
 
+    def test_old_value_that_a_conflict_brings_back_need_not_be_echoed(self):
+        old, new = (self.publish(LOCAL, "set/a", retain=True) for _ in range(2))
+        self.send(old, LOCAL, "set/a")
+        values = [{"set/a": old.payload}, {"gw/set/a": new.payload}]
+        self.history.configs[:] = [(0, (SITE._replace(
+            rules=(Rule("set/#", "out", ("", "gw/")),)),))]
+        self.assertTrue(forward_model.diverged(View(self.history), values))
+        self.send(self.publish(REMOTE, "x/set/a", retain=True), LOCAL, "set/a")
+        self.assertFalse(forward_model.diverged(View(self.history), values))
+        values[REMOTE].clear()
+        self.assertTrue(forward_model.diverged(View(self.history), values))
+
     def test_false_report_of_link_state_or_session_loss_is_a_violation(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))
