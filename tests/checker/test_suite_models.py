@@ -208,7 +208,8 @@ class Forwarding(Case):
         self.assertTrue(forward_model.diverged(View(self.history), values))
 
     def test_old_value_that_a_conflict_brings_back_need_not_be_echoed(self):
-        old, new = (self.publish(LOCAL, "set/a", retain=True) for _ in range(2))
+        old = self.publish(LOCAL, "set/a", retain=True)
+        new = self.publish(LOCAL, "set/a", retain=True)
         self.send(old, LOCAL, "set/a")
         values = [{"set/a": old.payload}, {"gw/set/a": new.payload}]
         self.history.configs[:] = [(0, (SITE._replace(

@@ -288,7 +288,8 @@ class Unit(unittest.TestCase):
                   "chown app: /data/gw/a.db-wal /data/gw/a.db-shm")
         self.configure("a", "/data/gw/a.db", "User=firmware")
         self.systemctl("start --no-block", "a")
-        wait_for("the relay names the cause", lambda: said in self.journal("a"))
+        wait_for("the relay names the cause",
+                 lambda: said in self.journal("a"))
         guest.run("chown firmware: /data/gw/*")
         self.assert_relays("firmware", "/data/gw/a.db")
 
@@ -297,7 +298,8 @@ class Unit(unittest.TestCase):
 
     def test_relay_is_restarted_until_the_wal_is_readable_again(self):
         self.assert_resumes_after_chown(
-            "640", "unable to open database file: /data/gw/a.db-wal: Permission")
+            "640",
+            "unable to open database file: /data/gw/a.db-wal: Permission")
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ def run_path(build, prefix):
                     "-DCMAKE_INSTALL_PREFIX=" + prefix],
                    check=True, stdout=subprocess.DEVNULL)
     script = Path(build, "src/cli/cmake_install.cmake").read_text("utf-8")
-    # The script has no such line if the build tree's command has no RPATH either.
+    # That line is missing if the command has no RPATH in the build tree.
     found = re.search(r'NEW_RPATH "(.*)"', script)
     return found[1].replace("\\", "") if found else ""
 
