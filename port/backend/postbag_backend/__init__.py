@@ -5,4 +5,4 @@ from .model import Handler, Message, RetryLater
 from .order import in_order
 
 __all__ = ["Handler", "Message", "RetryLater", "in_order"]
-__version__ = "0.12.0"
+__version__ = "0.13.0"
