@@ -23,6 +23,7 @@ VERDICTS = {
     "withdrawn": "it never reached the gateway, and cannot run",
     "stored": "it has reached the gateway, but no reply has come",
     "unknown": CANNOT_TELL}
+RUNNING = "its action is running on the gateway"
 REASONS = {
     "changed": ", because its database was restored, replaced or migrated",
     "pruned": ", because it no longer remembers all commands of that time",
@@ -46,6 +47,11 @@ def is_time(value: object) -> bool:
     return type(value) is int and 0 <= value <= MAX_TIME_MS
 
 
+def is_running(answer: dict[str, Any]) -> bool:
+    """Whether the answer to `withdraw` says that the command's action runs."""
+    return answer.get("command") == "stored" and answer.get("running") is True
+
+
 def outcome(name: str, payload: bytes, now_ms: int) -> Outcome:
     """Reads the reply to a request. The detail can quote the gateway."""
     given = control.members(payload)
@@ -53,6 +59,8 @@ def outcome(name: str, payload: bytes, now_ms: int) -> Outcome:
         return Outcome("rejected", f"the gateway reports: {given['error']}")
     if name == "inspect" and isinstance(given.get("counts"), dict):
         return Outcome("answered", "")
+    if name == WITHDRAW and is_running(given):
+        return Outcome("answered", RUNNING)
     if name == WITHDRAW and (verdict := str(given.get("command"))) in VERDICTS:
         return Outcome("answered", VERDICTS[verdict]
                        + REASONS.get(str(given.get("reason")), ""))
