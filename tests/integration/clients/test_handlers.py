@@ -81,6 +81,19 @@ class Handlers:
             [row for row in self.inbox("result, reply") if row[1]],
             self.kept("payload, reply"))
 
+    def test_handlers_are_called_in_the_order_of_arrival(self):
+        # A command that waits for a retry holds up only its key and consumer.
+        self.store("ok", id="waits", consumer="b", key="k", due_boot=BOOT,
+                   due_ms=mono_ms() + HOUR_MS)
+        self.store("ok", id="behind", consumer="b", key="k")
+        self.store("ok", id="c", consumer="a", key="k")
+        ids = [f"c{n}" for n in range(90)]
+        for id in ids:
+            self.store("ok", id=id,
+                       consumer=self.random.choice(["a", "b", "valve"]))
+        self.once(others=["a", "b", "idle"])
+        self.assertEqual(self.effects(), ["c", *ids])
+
     def test_attributes_and_large_integers_reach_the_handler_unchanged(self):
         attributes = dict(
             source="/cloud", content_type="text/plain", key="5",
