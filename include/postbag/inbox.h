@@ -195,12 +195,19 @@ struct postbag_consumer_options {
         stored in the database, so it also applies to commands that other
         programs pull. */
     uint32_t reply_priority;
+    uint32_t reserved_1; /**< ignored; older programs have padding here */
+    /** Set this to nonzero to leave a command to another consumer whose filter
+        matches it and is strictly narrower, as `cmd/valve` is beside `cmd/#`.
+        Filters that are equal or merely overlap still get a copy each.  Once set,
+        also by a configuration file, this stays set. */
+    uint32_t yield_to_narrower;
 };
 
 /**
  * Set one consumer's options, after its postbag_on() and before postbag_start()
  * or the first postbag_step().  The last call wins.  It also replaces the options
- * from a configuration file, and logs a warning if it drops one.
+ * from a configuration file, and logs a warning if it drops one.  Only
+ * yield_to_narrower is kept.
  * @param options  copied
  * @return POSTBAG_OK, or with the options unchanged: EINVAL (the log says why),
  *         ENOTFOUND (unknown consumer), ESTATE (running), EVERSION, ENOMEM

@@ -98,6 +98,15 @@ int postbag__filter_covers(const char *filter, const char *other)
     return 1;
 }
 
+int postbag__filter_is_narrower(const char *filter, const char *other)
+{
+    const char *inner = postbag__filter_topics(filter);
+    const char *outer = postbag__filter_topics(other);
+
+    return postbag__filter_covers(outer, inner) &&
+           !postbag__filter_covers(inner, outer);
+}
+
 int postbag__filters_overlap(const char *output, const char *filter)
 {
     if (misses_system_topic(filter, output) ||

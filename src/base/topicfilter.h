@@ -16,6 +16,9 @@ int postbag__filter_matches(const char *filter, const char *topic);
 const char *postbag__filter_topics(const char *filter);
 /* Does `filter` match every topic that `other` matches? */
 int postbag__filter_covers(const char *filter, const char *other);
+/* Does `other` match every topic that `filter` matches, and more?  Both may have
+ * the prefix of a shared subscription. */
+int postbag__filter_is_narrower(const char *filter, const char *other);
 /* Returns 1 if some topic matches both filters.  `output` describes the topics that
  * a bridge publishes: it is the bridge's prefix followed by a filter.  So it may
  * have text before a wildcard in the same level, as in "site-+/temp". */

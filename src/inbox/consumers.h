@@ -46,7 +46,7 @@ struct consumer {
     /* The fields below are copied from struct postbag_consumer_options, which
        describes them. */
     uint32_t max_attempts, reply_priority;
-    int has_outside_effect;
+    int has_outside_effect, yield_to_narrower;
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);
 };
@@ -75,6 +75,10 @@ struct consumer *postbag__consumers_find(
     const struct consumers *c, const char *name);
 /* Does any consumer's filter match this topic? */
 int postbag__consumers_match(const struct consumers *c, const char *topic);
+/* Does `who` leave the commands on this topic to a consumer with a narrower filter?
+ * Its own filter must match the topic.  Some matching consumer never yields. */
+int postbag__consumer_yields(
+    const struct consumers *c, const struct consumer *who, const char *topic);
 /* Returns the filter to subscribe to for consumer n.  That is the consumer's own
  * filter, or a wider one if the broker requires it. */
 const char *postbag__consumers_subscription(

@@ -21,6 +21,9 @@
 static const struct option_row consumer_rows[] = {
     KEY(consumer, "filter", filter, 1, 65535, "", "",
         "required: topic filter of the consumer's commands"),
+    KEY(consumer, "yield_to_narrower", options.yield_to_narrower, 0, 1, "0", "",
+        "1: get no command that a strictly narrower filter of another "
+        "consumer matches"),
     KEY(consumer, "exec", exec, 1, 4095, "", "",
         "program and arguments to run for each command; unset: applications "
         "pull the commands"),

@@ -178,6 +178,34 @@ CASE(test_inbox_next_returns_the_commands_of_a_consumer_that_has_no_handler)
     assert_ok(postbag_app_close(app, LONG_MS));
 }
 
+static int with_narrower(void *name, struct postbag_app *opened)
+{
+    const struct postbag_consumer_options other = {
+        .struct_size = sizeof(other), .reply_priority = 1};
+
+    assert_ok(with_section(name, opened));
+    assert_ok(postbag_on_options(opened->engine, name, &other));
+    return postbag_on(
+        opened->engine, "valve", "gw/gw7/cmd/valve", handle, NULL);
+}
+
+CASE(test_section_still_yields_to_a_consumer_in_code_after_on_options)
+{
+    use(with_narrower, "commands");
+    assert_ok(open_with("",
+        "client_id = gw7\n[consumer commands]\nfilter = gw/gw7/cmd/#\n"
+        "yield_to_narrower = 1\n"));
+    assert_true(broker_wait(broker, "SUBACK to gw7", 2));
+    send_command("gw/gw7/cmd/valve");
+    send_command("gw/gw7/cmd/other");
+    wait_for("SELECT count(*) FROM inbox WHERE topic GLOB '*/other'");
+    assert_int_equal(
+        sql_get(
+            app->db, "SELECT count(*) FROM inbox WHERE consumer = 'commands'"),
+        1);
+    assert_ok(postbag_app_close(app, LONG_MS));
+}
+
 static void assert_one_copy(const char *postbag, const char *name)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};

@@ -165,7 +165,8 @@ class File(SetupCase):
 
     def test_config_check_warns_if_the_filters_of_two_consumers_overlap(self):
         self.setup("--name", "gw1")
-        for wanted, overlaps in (("gw/gw1/cmd/x", True), ("gw/+/cmd", True),
+        for wanted, overlaps in (("gw/gw1/cmd/x", False), ("gw/+/cmd", True),
+                                 ("gw/gw1/cmd/#", True),
                                  ("#", True), ("$share/g/gw/+/+/x", True),
                                  ("gw/gw1/config/#", False), ("gw/+", False)):
             with self.subTest(wanted):
