@@ -3,6 +3,8 @@
 export are public."""
 from .model import Handler, Message, RetryLater
 from .order import in_order
+from .sending import UntrustedMessage, send_command
 
-__all__ = ["Handler", "Message", "RetryLater", "in_order"]
+__all__ = ["Handler", "Message", "RetryLater", "UntrustedMessage", "in_order",
+           "send_command"]
 __version__ = "0.13.0"

@@ -5,14 +5,18 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from .model import Error, Handler, Message
+from .model import Command, Error, Handler, Message
 
 
 @dataclass
 class Context:
-    """What the guard and the worker exchange during a handler's call."""
+    """What `in_order` and `send_command` exchange with the worker during a
+    handler's call."""
     # Takes a gateway, a key and a version, as in store/keys.py.
     advance: Callable[[str, str, int], tuple[bool, int | None]]
+    # Returns whether the id is new, or belongs to an equal command.
+    add_command: Callable[[Command], bool]
+    now_ms: Callable[[], int]
     has_ignored: bool = False
 
 

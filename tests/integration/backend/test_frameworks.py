@@ -51,6 +51,14 @@ def handle(db, message):
     if message.payload == b"5":
         transaction.on_commit(lambda: time.sleep(600))
 """
+# The reading -1 breaks a constraint, which SQLAlchemy finds at the commit.
+SENDER = """
+import ingest
+from postbag_backend import send_command
+def handle(db, message):
+    send_command(message, "unlock", message.payload, ttl_s=30)
+    ingest.handle(db, message)
+"""
 SQLALCHEMY_MODEL = """
 from sqlalchemy import (CheckConstraint, Column, DateTime, Float, Integer,
                         Text, orm)
@@ -117,6 +125,19 @@ class Project:
         self.rows(1, "SELECT 1 FROM reading WHERE value = 2")
         self.assertEqual(self.rows(2, "SELECT value FROM reading"),
                          [(1,), (2,)])
+
+    def test_command_commits_with_the_handlers_rows(self):
+        self.create(self.pooler())
+        self.migrate()
+        Path("sender.py").write_text(SENDER)
+        self.worker(*RECIPE, "--handler=sender:handle")
+        self.send(*(samples.message(seq, payload, subtopic="data/level",
+                                    time="2020-01-01T00:00:00Z")
+                    for seq, payload in enumerate((b"-1", b"2"), 1)))
+        self.wait_count("postbag_dead", 1)
+        self.wait_count("reading", 1)
+        self.assertEqual(self.value(
+            "SELECT array_agg(payload) FROM postbag_command"), [b"2"])
 
     def test_no_message_becomes_dead_if_the_connection_type_is_wrong(self):
         self.create(None)
