@@ -4,7 +4,8 @@
 #
 #     exec = reboot.sh COMMAND...
 #
-# Send it with `--key reboot`, so that other commands do not wait for it.
+# Send it with `--key reboot`, so that other commands do not wait for it.  Send
+# it without a deadline, since the reboot could make it count as expired.
 #
 # The reboot cuts the first run short, so the relay runs this again.  A file
 # tells that run whether the boot id has changed since the command began.  It

@@ -5,7 +5,8 @@
 #
 #     exec = update.sh VERSION_FILE INSTALLER REBOOT_COMMAND...
 #
-# Send it with `--key update`, so that other commands do not wait for it.
+# Send it with `--key update`, so that other commands do not wait for it.  Send
+# it without a deadline, since the reboot could make it count as expired.
 #
 # VERSION_FILE holds the running version.  `INSTALLER VERSION` writes the
 # inactive slot; it must be safe to repeat after it was cut short.

@@ -173,8 +173,8 @@ static void check_binary(struct flaw *f, int fd, const union head *h)
     off_t at = find_loader(fd, h);
     if (at > 0 && pread(fd, loader, HEAD_BYTES, at) > 0 &&
         access(loader, F_OK) != 0 && errno == ENOENT)
-        note(f, FLAW_CERTAIN,
-            "its loader %s is not installed, so it was built for another "
+        note(f, FLAW_INCOMPLETE,
+            "its loader %s is not installed, as if it was built for another "
             "system",
             loader);
 }
@@ -243,7 +243,7 @@ static void check_interpreter(
     if (has_bad_option || (f->kind == FLAW_MISSING && strchr(name, '\r')))
         note(f, FLAW_CERTAIN, "it has Windows line endings (CRLF)");
     else if (f->kind == FLAW_MISSING)
-        note(f, FLAW_CERTAIN, "its interpreter %s is not installed", name);
+        note(f, FLAW_INCOMPLETE, "its interpreter %s is not installed", name);
     else if (f->kind != FLAW_NONE)
         note(f, f->kind, "its interpreter %s: %s", name, cause);
 }

@@ -13,7 +13,8 @@
 enum flaw_kind {
     FLAW_NONE,
     FLAW_LIKELY, /* the format is foreign, but the kernel may have an emulator */
-    FLAW_MISSING, /* the program's own file does not exist */
+    FLAW_MISSING,    /* the program's own file does not exist */
+    FLAW_INCOMPLETE, /* its interpreter, its loader or a library does not exist */
     FLAW_CERTAIN
 };
 

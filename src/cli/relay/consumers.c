@@ -21,11 +21,12 @@
 #include "ini/command_line.h"
 #include "ini/consumer.h"
 #include "postbag/transport.h"
+#include "relay/history.h"
+#include "relay/output.h"
 #include "relay/program.h"
 #include "relay/run_lock.h"
 #include "remote.h"
 
-#define OUTPUT_IS_LOST "done, but the reply is larger than max_payload"
 #define CANNOT_START "the program cannot start: "
 
 enum { LOGGED_LINES = 8 };
@@ -35,8 +36,9 @@ enum { LOGGED_LINES = 8 };
 struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
-    int reply_dead; /* failures are answered */
+    struct output_route route;
     char **argv;
+    struct program_history *history;
     /* Prevents two runs of the program at once.  lock.db_path and lock.db_name are
      * also the handler's only record of the database's path and name. */
     struct run_lock lock;
@@ -175,7 +177,7 @@ static int lacks_library(struct flaw *f, const struct program_result *r)
         sscanf(errors + strlen(f->name),
             ": error while loading shared libraries: %63[^:]", library) != 1)
         return 0;
-    f->kind = FLAW_CERTAIN;
+    f->kind = FLAW_INCOMPLETE;
     (void)snprintf(
         f->cause, sizeof(f->cause), "its library %s cannot be loaded", library);
     return 1;
@@ -196,6 +198,22 @@ static void explain_start(struct flaw *f, int err)
         /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
         (void)snprintf(f->cause, sizeof(f->cause), "%s", strerror(err));
     f->kind = is_lasting ? FLAW_CERTAIN : FLAW_NONE;
+}
+
+/* A part that the program once had is only missing, as its own file can be.  A part that
+ * it never had is a mistake. */
+static void weigh_missing_part(struct flaw *f, int was_there)
+{
+    if (f->kind == FLAW_INCOMPLETE)
+        f->kind = was_there ? FLAW_MISSING : FLAW_CERTAIN;
+}
+
+static void examine(const struct exec_handler *h, struct flaw *out)
+{
+    flaw_find(h->argv, out);
+    if (out->kind == FLAW_NONE)
+        h->history->was_complete = 1;
+    weigh_missing_part(out, h->history->was_complete);
 }
 
 /* Ends an attempt whose program has not started, and so has done nothing. */
@@ -241,10 +259,6 @@ static enum postbag_outcome judge(
         (void)snprintf(h->error, sizeof(h->error),
             "%s was killed after exec_timeout_ms", name);
         return POSTBAG_RETRY;
-    case PROGRAM_OVERFLOWED:
-        (void)snprintf(h->error, sizeof(h->error),
-            "%s printed more than exec_max_output", name);
-        return POSTBAG_REJECT;
     case PROGRAM_NOT_STARTED:
     case PROGRAM_INTERRUPTED:
     default:
@@ -261,6 +275,11 @@ static const char *last_error(void *ctx)
     return h->error;
 }
 
+static size_t max_output(const struct consumer_keys *k)
+{
+    return k->exec_max_output != 0 ? k->exec_max_output : EXEC_MAX_OUTPUT;
+}
+
 static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
 {
     struct exec_handler *h = ctx;
@@ -269,7 +288,7 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     struct program_result r = {.end = PROGRAM_NOT_STARTED, .number = ENOMEM};
     struct flaw f;
 
-    flaw_find(h->argv, &f);
+    examine(h, &f);
     if (f.kind == FLAW_MISSING || f.kind == FLAW_CERTAIN)
         return fail_to_start(h, cmd, &f);
     struct program p = {.argv = h->argv,
@@ -277,7 +296,8 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         .env = env.variables,
         .input = cmd->payload,
         .input_len = cmd->payload_len,
-        .output_max = k->exec_max_output ? k->exec_max_output : EXEC_MAX_OUTPUT,
+        /* The extra byte shows that there was more. */
+        .output_max = max_output(k) + 1,
         .timeout_ms = k->exec_timeout_ms ? k->exec_timeout_ms : EXEC_TIMEOUT_MS,
         .on_start = run_lock_note_start,
         .ctx = &h->lock};
@@ -293,8 +313,11 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     log_errors(h, cmd, &r);
     if (r.end == PROGRAM_NOT_STARTED)
         explain_start(&f, r.number);
-    if (r.end == PROGRAM_NOT_STARTED || lacks_library(&f, &r))
+    if (r.end == PROGRAM_NOT_STARTED || lacks_library(&f, &r)) {
+        weigh_missing_part(&f, h->history->has_run);
         return fail_to_start(h, cmd, &f);
+    }
+    h->history->has_run = 1;
     enum postbag_outcome outcome = judge(h, &r);
     if (outcome != POSTBAG_DONE)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
@@ -305,8 +328,6 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         (void)rejection_set(cmd, "the program was killed while it ran", 1);
     if (outcome != POSTBAG_REJECT)
         return outcome;
-    if (r.end == PROGRAM_OVERFLOWED)
-        return fail_for_good(cmd, "the reply is larger than exec_max_output");
     /* The program has rejected the command.  The first line of its standard
      * output is the reason that the command's sender gets.  Standard error is
      * only logged. */
@@ -344,21 +365,18 @@ static enum postbag_outcome reply(
         .content_type = h->keys->reply_content_type,
         .ttl_ms = h->keys->reply_ttl_ms,
         .priority = h->keys->reply_priority};
-    int err = postbag_reply_or_keep(w, cmd, &m);
+    int is_cut;
+    int err = output_reply(&h->route, w, cmd, &m, max_output(h->keys), &is_cut);
 
-    if (err == POSTBAG_ETOOBIG && h->reply_dead) {
-        log_line(h, cmd, POSTBAG_LOG_WARNING, OUTPUT_IS_LOST);
-        m.payload_len = 0;
-        m.content_type = NULL;
-        m.headers = "{\"status\":\"failed\",\"reason\":\"" OUTPUT_IS_LOST "\"}";
-        err = postbag_reply_or_keep(w, cmd, &m);
-    }
+    if (err == POSTBAG_OK && is_cut)
+        log_line(h, cmd, POSTBAG_LOG_NOTICE,
+            "the reply has only the start of the output");
     /* The program has already done its work.  So if its reply can never be
      * queued, the command still counts as done, and does not run again. */
     if (err == POSTBAG_ETOOBIG || err == POSTBAG_EINVAL)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "done without a reply: %s",
             postbag_writer_fault(w)->text);
-    else if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
+    else if (err != POSTBAG_OK)
         return POSTBAG_RETRY;
     return POSTBAG_DONE;
 }
@@ -370,6 +388,7 @@ static struct exec_handler *add_handler(struct exec_handler **list,
     const struct section *s, const char *db_path, const char *name)
 {
     struct exec_handler *h = malloc(sizeof(*h));
+    struct flaw f;
 
     if (h == NULL)
         return NULL;
@@ -381,7 +400,11 @@ static struct exec_handler *add_handler(struct exec_handler **list,
             .consumer = s->name,
             .fd = -1}};
     *list = h;
-    return h->argv != NULL ? h : NULL;
+    h->history = h->argv != NULL ? history_of(h->argv) : NULL;
+    if (h->history == NULL)
+        return NULL;
+    examine(h, &f);
+    return h;
 }
 
 /* Register the consumer of section `s` with the engine.  `h` is NULL if the section
@@ -423,8 +446,7 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
             h = add_handler(list, s, c->engine.db_path, name);
             if (h == NULL)
                 return cli_error(CLI_ERROR, "out of memory");
-            h->reply_dead =
-                c->engine.reply_dead != 0 || c->engine.reply_topics == NULL;
+            output_route_init(&h->route, p, &c->engine);
         }
         int err = subscribe(p, s, h);
         /* The library has logged the cause. */

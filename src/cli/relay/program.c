@@ -20,6 +20,10 @@
 
 enum { STOP_GRACE_MS = 3000, KILL_AFTER_MS = 1000, POLL_MAX_MS = 100 };
 
+/* The reads of one turn are limited, since the program may refill a pipe as fast as it
+ * is read. */
+enum { MOST_READS = 1024 };
+
 /* The pipes to the child, numbered as its descriptors.  The REPORT pipe closes
  * when exec succeeds.  If the start fails, the child writes its errno to
  * REPORT. */
@@ -147,11 +151,13 @@ static size_t moved(struct child *c, int i, ssize_t n)
 }
 
 /* Write to the program's standard input and read its standard output, without
- * blocking.  It is no error if the program leaves some input unread. */
+ * blocking.  It is no error if the program leaves some input unread.  Output beyond
+ * the limit is discarded. */
 static void exchange(struct child *c)
 {
     const struct program *p = c->program;
     size_t *len = &c->result->output_len;
+    char excess[4096];
 
     if (c->ours[INPUT].fd >= 0 && c->written < p->input_len)
         c->written += moved(c, INPUT,
@@ -159,18 +165,19 @@ static void exchange(struct child *c)
                 p->input_len - c->written));
     if (c->written == p->input_len)
         close_fd(&c->ours[INPUT].fd);
-    if (c->ours[OUTPUT].fd >= 0)
+    if (c->ours[OUTPUT].fd >= 0 && *len < p->output_max)
         *len += moved(c, OUTPUT,
-            read(c->ours[OUTPUT].fd, p->output + *len,
-                p->output_max + 1 - *len));
+            read(c->ours[OUTPUT].fd, p->output + *len, p->output_max - *len));
+    for (int i = 0; i < MOST_READS && *len == p->output_max; i++)
+        if (c->ours[OUTPUT].fd < 0 ||
+            moved(c, OUTPUT,
+                read(c->ours[OUTPUT].fd, excess, sizeof(excess))) == 0)
+            break;
 }
 
-/* Read the program's standard error, and keep only the last bytes.  The number
- * of reads is limited, since the program may refill the pipe as fast as it is
- * read. */
+/* Read the program's standard error, and keep only the last bytes. */
 static void read_errors(struct child *c)
 {
-    enum { MOST_READS = 1024 };
     struct program_result *r = c->result;
     char part[sizeof(r->errors)];
     size_t len = 1;
@@ -234,8 +241,6 @@ static enum program_end serve(struct child *c)
         notify_program_runs();
         if (stop_ms == INT64_MAX && program_is_stop_pending())
             stop_ms = now_ms + STOP_GRACE_MS;
-        if (c->result->output_len > c->program->output_max)
-            return PROGRAM_OVERFLOWED;
         if (is_over)
             return PROGRAM_EXITED;
         if (now_ms >= deadline_ms)
@@ -251,8 +256,12 @@ static void terminate(struct child *c)
     int64_t deadline_ms = when_boot_ms() + KILL_AFTER_MS;
 
     (void)kill(-c->pid, SIGTERM);
-    while (!has_ended(c) && when_boot_ms() < deadline_ms)
-        (void)poll(NULL, 0, PAUSE_MS);
+    /* A full pipe must not keep the program from cleaning up. */
+    while (!has_ended(c) && when_boot_ms() < deadline_ms) {
+        (void)poll(c->ours, PIPES, PAUSE_MS);
+        exchange(c);
+        read_errors(c);
+    }
     (void)kill(-c->pid, SIGKILL);
     read_errors(c);
 }

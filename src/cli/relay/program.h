@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Runs a program with limits on its time and output.
+ * Runs a program with a limit on its time, and keeps the start of its output.
  *
  * The program gets its own session and default signal handling.  Its only
  * descriptors are pipes for stdin, stdout and stderr.  It is killed if the
@@ -21,7 +21,7 @@ struct program {
     char *const *env;
     const char *input;
     size_t input_len;
-    char *output; /* room for output_max + 1 bytes */
+    char *output; /* gets the first output_max bytes of standard output */
     size_t output_max;
     uint32_t timeout_ms;
     /* Called in the child process, after setsid and before exec.  Returns 0, or
@@ -37,7 +37,6 @@ enum program_end {
     /* In the cases below, the program and its process group get SIGTERM and
      * then SIGKILL. */
     PROGRAM_TIMED_OUT,
-    PROGRAM_OVERFLOWED,
     /* The relay got SIGTERM or SIGINT, and the program was still running 3 s
      * later. */
     PROGRAM_INTERRUPTED

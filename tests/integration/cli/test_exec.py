@@ -114,7 +114,7 @@ class Programs(ConsumerCase):
             "sh -c '[ $POSTBAG_ATTEMPT = 2 ]'": ("done", 2, "exited with 1"),
             "sh -c 'kill -TERM $$'": ("dead", 2, "died of signal 15"),
             "/no/such/file": ("dead", 2, "cannot run /no/such/file: No such"),
-            "yes": ("dead", 1, "printed more than exec_max_output"),
+            "yes\nexec_timeout_ms = 100": ("dead", 2, "after exec_timeout_ms"),
             # This program exits without reading its input.
             "true": ("done", 1, ""),
             "sh -c 'seq 200000 >&2'": ("done", 1, ": 200000\n"),
@@ -150,7 +150,7 @@ class Programs(ConsumerCase):
     def test_only_a_programs_own_rejection_raises_no_problem(self):
         self.start("reply_dead = 1\n",
                    section("a", self.script("a", "exit 65")),
-                   section("b", self.script("b", "exec yes")))
+                   section("b", self.script("b", "exit 1")))
         finding = 'check="inbox"'
         self.send("a", "1")
         self.assertIn("status:rejected",
@@ -170,37 +170,12 @@ class Programs(ConsumerCase):
             re.findall("command 1: (.*)", self.running.log_text())[:2],
             ["one", "half"])
 
-    def test_command_is_done_without_a_reply_if_its_output_is_too_large(self):
-        self.start(section("a", "head -c 70000 /dev/zero",
-                           "exec_max_output = 1M"))
-        self.send("a", "1")
-        self.wait_for_inbox("state, attempts", ("done", 1))
-        self.wait_for_log("done without a reply")
-        self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
-
-    def test_sender_learns_of_too_much_output_without_any_reply_option(self):
-        self.mosquitto = self.keep(rig.Broker(self.folder))
-        self.replies = self.keep(rig.Subscriber(
-            self.folder, self.mosquitto, topic="gw/gw/res/#"))
-        self.running = self.relay(self.mosquitto.port, more=section(
-            "a", "head -c 70000 /dev/zero", "exec_max_output = 1M"))
-        self.mosquitto.wait_err("Sending SUBACK to gw-commands")
-        self.send("a", "1", reply_to="gw/gw/res/1")
-        self.assertIn("failed reason:done, but the reply",
-                      self.wait_for_replies(1)[0].properties)
-
-    def test_sender_learns_that_a_command_or_its_output_is_too_large(self):
-        self.start("reply_dead = 1\n", section("a", "yes"), section(
-            "b", "head -c 70000 /dev/zero", "exec_max_output = 1M"))
-        cases = (("a", 0,
-                  "failed reason:.*begun; the .* exec_max_output"),
-                 ("b", 0, "failed reason:done, but the reply .* max_payload"),
-                 ("a", 410000, "rejected reason:payload .* max_payload"))
-        for count, (name, size, answer) in enumerate(cases, 1):
-            self.send(name, str(count), bytes(size))
-            self.assertRegex(self.wait_for_replies(count)[-1].properties,
-                             answer)
-        self.wait_for_inbox("state", ("dead",), ("done",), ("dead",))
+    def test_sender_learns_that_its_command_is_too_large(self):
+        self.start("reply_dead = 1\n", section("a", "true"))
+        self.send("a", "1", bytes(410000))
+        self.assertRegex(self.wait_for_replies(1)[0].properties,
+                         "rejected reason:payload .* max_payload")
+        self.wait_for_inbox("state", ("dead",))
         self.ok("verify", self.db)
 
     def test_hung_program_and_its_child_are_killed_at_the_timeout(self):

@@ -4,11 +4,12 @@ import errno
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import unittest
 
-from consumer_case import ConsumerCase, section
+from consumer_case import ENGINE, ConsumerCase, section
 from harness import OK, wait_for
 
 MANY_ATTEMPTS = "max_attempts = 100000"
@@ -135,6 +136,46 @@ class CannotStart(ConsumerCase):
         self.send("b", "2")
         self.wait_for_retries(2)
         os.rename(self.script("new", "true"), self.path("late"))
+        self.wait_for_inbox("state", ("done",), ("done",))
+
+    def test_part_that_an_update_has_removed_is_waited_for(self):
+        binary = self.binary()
+        loader = re.search(rb"/lib[\w/-]*/ld[\w.-]+", binary)[0]
+        contents = (f"#!{self.path('shell')}\n".encode(),
+                    b"#!/usr/bin/env shell\n", binary)
+        programs = [self.program(f"p{i}", content)
+                    for i, content in enumerate(contents)]
+        programs[1] = f"env PATH={self.folder} p1"
+        sections = [section(i, each, MANY_ATTEMPTS)
+                    for i, each in enumerate(programs)]
+        os.symlink("/bin/sh", self.path("shell"))
+        self.start(*sections)
+        os.remove(self.path("shell"))
+        self.program("p2", binary.replace(loader, b"/no" + loader[3:]))
+        # The relay must remember its first check after a reload.
+        self.config(self.mosquitto.port, more=ENGINE + "".join(sections)
+                    + section("new"))
+        self.running.process.send_signal(signal.SIGHUP)
+        self.wait_for_log("shell is not installed")
+        for i in range(len(programs)):
+            self.send(str(i), "1")
+        self.wait_for_retries(len(programs))
+        os.symlink("/bin/sh", self.path("shell"))
+        os.rename(self.program("whole", binary), self.path("p2"))
+        self.wait_for_inbox("state", *len(programs) * [("done",)])
+
+    def test_library_is_waited_for_if_the_program_has_run(self):
+        self.start(section("a", self.program("p", self.binary()),
+                           MANY_ATTEMPTS))
+        self.send("a", "1")
+        self.wait_for_inbox("state", ("done",))
+        self.program("p", self.binary().replace(b"libc.so.6", b"libX.so.6"))
+        if subprocess.run(self.path("p"), capture_output=True,
+                          check=False).returncode == 0:
+            self.skipTest("`true` does not use glibc")
+        self.send("a", "2")
+        self.wait_for_retries(1)
+        os.rename(self.program("whole", self.binary()), self.path("p"))
         self.wait_for_inbox("state", ("done",), ("done",))
 
     def test_program_is_retried_while_it_is_being_written(self):

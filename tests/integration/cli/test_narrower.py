@@ -58,6 +58,7 @@ class Narrower(ConsumerCase):
         self.restart(ANSWERING, VALVE)
         self.send("valve", "1")
         self.assertEqual(self.answers(2)[-1], b"wide")
+        self.probe()
         self.assertEqual(self.copies(), [("commands", "done")])
 
     def test_new_consumer_takes_over_an_unhandled_command(self) -> None:
@@ -67,7 +68,8 @@ class Narrower(ConsumerCase):
         self.restart(YIELDING, VALVE)
         for count in 1, 2:
             self.send("valve", "1")
-            self.assertEqual(self.answers(count), count * [b"valve"])
+            self.assertEqual(set(self.answers(count)), {b"valve"})
+        self.probe()
         self.assertEqual(self.copies(),
                          [("commands", "done"), ("valve", "done")])
 
@@ -80,6 +82,7 @@ class Narrower(ConsumerCase):
             count = len(self.answers(1))
             self.send("valve", "1")
             self.assertEqual(self.answers(count + 1)[-1], b"valve")
+            self.probe()
             self.assertEqual(self.copies(), [("valve", "done")])
 
     def check_retained(self, before: str, after: str) -> None:

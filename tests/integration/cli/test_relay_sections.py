@@ -69,7 +69,6 @@ class Failures(ConsumerCase):
             "sh -c 'exit 65'": "sh exited with 65",
             "sh -c 'kill -TERM $$'": "sh died of signal 15",
             "/no/file": "cannot run /no/file: No such file or directory",
-            "yes": "yes printed more than exec_max_output",
             "sleep 600\nexec_timeout_ms = 10":
                 "sleep was killed after exec_timeout_ms",
         }
