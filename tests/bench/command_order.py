@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Compare the time in which a worker chooses the next commands with that of
-release 0.11.0, for 50,000 invented gateways and for one long queue. Both
+the last release, for 50,000 invented gateways and for one long queue. Both
 releases use the same database in turns, and roll back. Figures are medians.
 """
 import argparse
@@ -51,7 +51,7 @@ QUEUES = {
         EACH % "add", SENT % 120_000, EACH % "add"],
     "each awaits a reply, other name behind": [
         EACH % "add", SENT % 0, EACH % "revoke"],
-    "each ignores one, other name behind": [
+    "each is silent, other name behind": [
         EACH % "add", SENT % 120_000, EACH % "revoke"],
     "10,000 of one name for one gateway": [LONG % "'add'"],
     "10,000 names for one gateway": [LONG % "'n' || n"]}
@@ -70,7 +70,7 @@ def compare(senders, rounds):
 
 def measure(stack, name, rounds):
     released = services.temporary_folder(stack)
-    git_history.extract("0.11.0", released, "port/backend")
+    git_history.extract(git_history.LAST, released, "port/backend")
     server = None if name == "SQLite" else services.Postgresql(stack)
     place = server.url() if server else f"{released}/fleet.db"
     db = stack.enter_context(contextlib.closing(open_database(place, True)))

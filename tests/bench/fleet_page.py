@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Compare the times for `status` and the first fleet page with those of
-release 0.11.0. Of 50,000 invented gateways, 2,000 are away, and one drops
+the last release. Of 50,000 invented gateways, 2,000 are away, and one drops
 readings. Both releases read the same database in turns. The figures are
 medians.
 
@@ -56,7 +56,11 @@ FLEETS = {
         "INSERT INTO postbag_command(gateway, name)"
         " SELECT name, 'reboot' FROM postbag_gateway"],
     "all boards were new a day ago": [
-        "UPDATE postbag_doubt SET replaced_ms = {now} - 86400000"]}
+        "UPDATE postbag_doubt SET replaced_ms = {now} - 86400000"],
+    "no gateway answers the broadcast": [
+        "UPDATE postbag_gateway SET contact_ms = {now}",
+        "UPDATE postbag_command SET sends = 4, first_sent_ms = {now} - 120000"
+        " WHERE state = 'waiting'"]}
 
 
 def fill(place, warning):
@@ -89,7 +93,7 @@ def compare(readers, what, rounds):
 
 def measure(stack, name, args):
     released = services.temporary_folder(stack)
-    git_history.extract("0.11.0", released, "port/backend")
+    git_history.extract(git_history.LAST, released, "port/backend")
     server = None if name == "SQLite" else services.Postgresql(stack)
     place = server.url() if server else f"{released}/fleet.db"
     fill(place, args.warning)
