@@ -93,7 +93,8 @@ class Grants(workers.Case):
                          {("postbag_forgotten", "INSERT")})
         self.assertEqual(self.written(viewer), {"postbag_worker_state"})
         self.assertLess({(table, kind) for kind in WRITES for table in (
-            *WIDENED, "postbag_seal", "postbag_behind")}, self.rights(worker))
+            *WIDENED, "postbag_seal", "postbag_behind", "postbag_running")},
+            self.rights(worker))
         self.assertNotIn("postbag_activity", self.written(worker))
 
     def test_rights_from_0_11_0_are_taken_back_once(self):
@@ -123,6 +124,12 @@ class Grants(workers.Case):
         self.grant(shop, "DELETE ON postbag_deadline")
         self.assertEqual(self.init(), "")
         self.assertIn("postbag_deadline", self.written(shop))
+
+    def test_last_release_needs_no_table_that_a_new_database_lacks(self):
+        """The workers' role may not create tables."""
+        self.init()
+        worker = self.role("ALL ON ALL TABLES IN SCHEMA public")
+        self.assertEqual(self.init(git_history.LAST, self.url_of(worker)), "")
 
     def test_grants_on_a_new_database_stay(self):
         self.init()
