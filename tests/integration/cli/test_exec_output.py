@@ -35,7 +35,7 @@ class LongOutput(ConsumerCase):
         cases = ((b"1234", b"1234", "application/json"),
                  (b"12345", b"1234", "text/plain"),
                  ("a\U0001f600".encode(), b"a", "text/plain"),
-                 ("ab\u00e9\u00e9".encode(), "ab\u00e9".encode(), "text/plain"),
+                 (b"ab\xc3\xa9\xc3\xa9", b"ab\xc3\xa9", "text/plain"),
                  (b"\xff" + 5 * b"\x80", b"\xff\x80\x80\x80",
                   "application/octet-stream"))
         for count, (printed, kept, kind) in enumerate(cases, 1):
