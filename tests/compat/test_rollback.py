@@ -433,7 +433,7 @@ class LargeReply(Case):
                "sections": "[consumer a]\nfilter = cmd/a\n"
                "exec = head -c 70000 /dev/zero\nexec_max_output = 80000"}
 
-    def test_command_stays_done_and_each_repeat_gets_the_cut_reply(self):
+    def test_command_whose_reply_was_not_stored_stays_done(self):
         self.begin()
         self.ok("init", "--max-payload", "100000")
         for repeats, build in enumerate((rig.COMMAND, self.old, rig.COMMAND)):
@@ -451,7 +451,7 @@ class LargeReply(Case):
                 "SELECT 1 FROM inbox WHERE state = 'done'")), "done")
             self.db.wait_drained()
             self.assertEqual(relay.end(), 0, relay.err())
-            self.assertEqual(self.status()["delivered"], 2 * repeats + 2)
+            self.assertEqual(self.status()["delivered"], repeats + 2)
             self.assertEqual(
                 self.db.value("SELECT error FROM inbox WHERE arrival = 1"),
                 "reply too large to store")

@@ -99,7 +99,7 @@ static int fit_packet(const struct output_route *route, struct db *db,
     }
 }
 
-/* The inbox stores no long reply, so a repeat of the command gets a shorter one. */
+/* The inbox stores no long reply, so a cut reply is cut further for repeats. */
 static int store_for_repeats(struct postbag_writer *w,
     const struct postbag_command *cmd, struct postbag_message m)
 {
@@ -134,5 +134,6 @@ int output_reply(const struct output_route *route, struct postbag_writer *w,
     if (err == POSTBAG_OK)
         err = postbag_reply_or_keep(w, cmd, &m);
     *is_cut_out = m.payload_len < whole->payload_len;
-    return err == POSTBAG_OK ? store_for_repeats(w, cmd, m) : err;
+    return err == POSTBAG_OK && *is_cut_out ? store_for_repeats(w, cmd, m)
+                                            : err;
 }
