@@ -43,6 +43,17 @@ has the readings 0 to 5, of which three have arrived, and gw2 reports a loss.
   lost       never arrived, and its withdrawal waits. Its deadline was lowered.
   resent     never arrived, and still waits.
 
+In 0.12.0, they were killed likewise, after a restore of the back end. gw1 has
+resent since. gw2 is away and in doubt, and its database is NAME-gw2.db. The
+board of gw3 was replaced.
+
+  deleted    has run, and was deleted. Its id is kept.
+  forgotten  has run, and the restore has erased it. Its reply is kept.
+  result     was answered, and then got the result "not started".
+  held       reached its deadline unsent, while gw2 was in doubt.
+  old-board  was sent to the old board of gw3.
+  first      has no key, and never arrived. "second" waits behind it.
+
 The lists in the last release's folder have the results for each database.
 """
 import contextlib
@@ -712,19 +723,16 @@ class Postgresql090(Tests090, Postgresql, test_cli.Case):
     pass
 
 
-class Tests0110(KilledTests):
-    version = "0.11.0"
+class SetupTests(KilledTests):
+    """For the releases whose gateways have the file from `setup`."""
     STATES = "SELECT id, state FROM postbag_command WHERE id NOT LIKE 'probe%'"
 
     def load(self):
         super().load()
         self.seal()
 
-    def test_open_withdrawal_and_command_finish_after_an_upgrade(self):
-        self.start_worker()
-        sent = json.loads(self.output("commands --id lost -o json"))[0]
-        self.assertGreater(sent["deadline_ms"], time.time() * 1000)
-        shutil.copyfile(self.frozen / f"{self.name}-gateway.db", self.db_path)
+    def resume(self, name="gw1", file="gateway"):
+        shutil.copyfile(self.frozen / f"{self.name}-{file}.db", self.db_path)
         self.pass_for_original()
         self.install("setup-remote.ini",
                      ("uri = .*", f"uri = {self.mosquitto.uri()}"),
@@ -732,8 +740,20 @@ class Tests0110(KilledTests):
                      ("keep_s = 7d", "keep_rows = 99\ninbox_keep_s = 3650d"),
                      ("receipt_s = 1m", "receipt_s = 1"),
                      ("(filter = .*cmd/#)", r"\1\nexec = printenv POSTBAG_ID"))
+        self.ini.write_text(self.ini.read_text("utf-8").replace("gw1", name),
+                            "utf-8")
         self.keep(rig.Process(self.folder, "relay",
                               [rig.COMMAND, "relay", "--config", self.ini]))
+
+
+class Tests0110(SetupTests):
+    version = "0.11.0"
+
+    def test_open_withdrawal_and_command_finish_after_an_upgrade(self):
+        self.start_worker()
+        sent = json.loads(self.output("commands --id lost -o json"))[0]
+        self.assertGreater(sent["deadline_ms"], time.time() * 1000)
+        self.resume()
         rig.wait_for(lambda: dict(self.rows(self.STATES)) == {
             "withdrawn": "expired", "lost": "expired", "resent": "answered"
         } and len(self.readings()) >= 6, "all is finished", interval=.05)
@@ -759,9 +779,39 @@ class Postgresql0110(Tests0110, Postgresql, test_setup.Case):
     suffix = "-0110"
 
 
+class Tests0120(SetupTests):
+    version = "0.12.0"
+
+    def test_waiting_commands_finish_and_a_kept_reply_prevents_a_repeat(self):
+        self.start_worker()
+        self.output("send gw1 open --id forgotten --key forgotten --wait")
+        self.resume()
+        rig.wait_for(lambda: dict(self.rows(self.STATES)) == {
+            "forgotten": "answered", "result": "expired", "held": "unknown",
+            "old-board": "unknown", "first": "answered", "second": "answered"
+        } and len(self.readings()) >= 6, "all is finished", interval=.05)
+        self.assertCountEqual(self.readings(), range(6))
+        self.assertIn(("forgotten", 0),
+                      self.rows("SELECT id, sends FROM postbag_command"))
+
+    def test_held_command_expires_once_its_gateway_is_back(self):
+        self.start_worker()
+        self.resume("gw2", "gw2")
+        rig.wait_for(lambda: ("held", "expired") in self.rows(self.STATES),
+                     "the doubt is cleared", interval=.05)
+
+
+class Sqlite0120(Tests0120, Sqlite, test_setup.Case):
+    suffix = "-0120"
+
+
+class Postgresql0120(Tests0120, Postgresql, test_setup.Case):
+    suffix = "-0120"
+
+
 load_tests = released.only_in_proof(
     Postgresql040, Postgresql050, Postgresql060, Postgresql070, Postgresql080,
-    Postgresql090, Postgresql0110)
+    Postgresql090, Postgresql0110, Postgresql0120)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

@@ -122,8 +122,6 @@ class ExitCodes(Case):
     def check(self, situation, env=None):
         for item in groups("exit-codes.txt")[situation]:
             code, line = item.split(" ", 1)
-            for old, new in breaks.COMMAND_EDITS.items():
-                line = line.replace(old, new)
             with self.subTest(line):
                 done = self.command_line(line, env)
                 self.assertEqual(done.returncode, int(code), done.stderr)

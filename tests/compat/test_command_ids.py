@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests that a command which one release has run is a repeat for the other,
 through an upgrade and a fallback."""
-import breaks
 import released
 import rig
 
@@ -9,7 +8,7 @@ CONSUMER = "[consumer a]\nfilter = cmd/a\nexec = /bin/true"
 
 
 class CommandIds(released.Case):
-    def assert_each_runs_once(self, commands, **upgrade_step):
+    def assert_each_runs_once(self, commands, **options):
         """`commands` returns the words for mosquitto_pub's option -m, for each
         command of one start.  Each start also gets the earlier commands."""
         old = released.command()
@@ -17,9 +16,8 @@ class CommandIds(released.Case):
         self.ok_with(old, "init")
         db = self.database()
         sent, seen = [], []
-        for start, (build, options) in enumerate(
-                ((old, {}), (rig.COMMAND, upgrade_step), (old, {}))):
-            self.options = {**options, "sections": CONSUMER}
+        self.options = {**options, "sections": CONSUMER}
+        for start, build in enumerate((old, rig.COMMAND, old)):
             relay = self.start(build)
             relay.wait_err("subscribed")
             sent += commands(str(start))
@@ -35,15 +33,15 @@ class CommandIds(released.Case):
                 [("done", count) for count in seen])
             self.assertEqual(relay.end(), 0, relay.err())
 
-    def test_ids_in_the_default_places_need_no_upgrade_step(self):
+    def test_ids_in_the_default_places(self):
         self.assert_each_runs_once(lambda n: [
             ("open", *rig.id_option("p" + n)), (rig.event("e" + n, data=1),)])
 
-    def test_upgrade_step_keeps_the_ids_in_the_other_places(self):
+    def test_ids_in_the_other_places(self):
         self.assert_each_runs_once(lambda n: [
             (f'{{"id":"j{n}"}}',), (f'{{"id":{n},"source":"cloud"}}',),
             ("open", "-D", "publish", "correlation-data", "c" + n)],
-            identity=breaks.DEFAULT_IDENTITY)
+            identity="cloudevents,id,correlation,json:$.id")
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ VALVE = '{"valve":"inlet","open":true}'
 
 
 class Case(test_setup.Case):
-    suffix = "-0110"
+    suffix = "-0120"
 
     def setUp(self):
         super().setUp()

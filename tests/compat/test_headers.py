@@ -10,7 +10,7 @@ import breaks
 import headers
 import release
 
-PATH_COUNT = 24
+PATH_COUNT = 10
 INCLUDE_GUARD = re.compile(r"POSTBAG_\w+_H")
 VERSION = re.compile(r"POSTBAG_(SCHEMA_)?VERSION.*")
 NUMBER = re.compile(r" (\d+|INT64_C\(\d+\))")
@@ -68,7 +68,7 @@ class Headers(unittest.TestCase):
              *os.environ["POSTBAG_LIBRARIES"].split(":")], text=True)
         released = set(release.lines("symbols.txt")) - breaks.REMOVED
         self.assertIn("postbag_put", released)
-        self.assertEqual(released - set(defined.split()), breaks.OLD_PORTS)
+        self.assertEqual(released - set(defined.split()), set())
 
 
 if __name__ == "__main__":

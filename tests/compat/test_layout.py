@@ -86,7 +86,7 @@ class Layout(unittest.TestCase):
     def test_layout_check_accepts_fields_appended_to_a_struct(self):
         self.assertEqual(self.errors_after(
             ("inbox.h", PADDED, "uint32_t reserved_9, added;\n"),
-            ("port.h", "void (*undo)(void *arg), void *arg);\n",
+            ("port.h", "struct sqlite3_vfs *vfs, const char *path);\n",
              "int (*added)(void *ctx);\n")), {})
 
 

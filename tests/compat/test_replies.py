@@ -44,7 +44,7 @@ class Silence(released.Case):
         rig.wait_for(lambda: len(outcomes()) == 3, "the outcomes")
         self.assertEqual(outcomes(), [
             ("answered", "the gateway reports: done"),
-            ("rejected", "the gateway reports: failed: its work had begun"),
+            ("unknown", "the gateway reports: failed: its work had begun"),
             ("rejected", "the gateway reports: failed")])
 
 
@@ -65,14 +65,14 @@ class Origins(two_brokers.Case):
         self.done("queued")
         self.start(build=old)
         self.done("by-old", old)
-        self.send("customer", "unknown")
-        self.assert_answered(main=["by-old", "queued"], customer=["by-old"])
+        self.send("customer", "from-old")
+        self.assert_answered(main=["by-old", "queued"])
         self.ok("verify", build=old)
         self.start()
         self.done("later")
-        self.done("unknown")
-        self.assert_answered(main=["by-old", "later", "queued", "unknown"],
-                             customer=["by-old", "unknown"])
+        self.done("from-old")
+        self.assert_answered(main=["by-old", "later", "queued"],
+                             customer=["from-old"])
 
     def test_origin_of_a_deleted_command_does_not_misdirect_a_reply(self):
         self.start()
@@ -83,7 +83,7 @@ class Origins(two_brokers.Case):
         self.assertEqual(self.arrival("m"), "1")
         self.start()
         self.done("m")
-        self.assert_answered(main=["m"], customer=["m"])
+        self.assert_answered(main=["m"])
 
 
 if __name__ == "__main__":

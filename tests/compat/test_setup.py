@@ -18,6 +18,10 @@ end in their numbers, such as -080.
 Release 0.11.0 wrote all of these. With --offline, it also wrote
 setup-offline-0110.ini, and with --receipts, setup-receipts-0110.ini.
 
+Release 0.12.0 wrote the same files, except setup.ini, since --remote is its
+default. It wrote setup-fleet.ini and setup-offline.ini with --no-receipts, and
+setup-certificate.ini with --remote.
+
 The tests change only paths, addresses, two long delays, and the times for
 which command ids and messages are kept.
 """
@@ -222,6 +226,10 @@ class Fleet0110(Fleet):
     suffix = "-0110"
 
 
+class Fleet0120(Fleet):
+    suffix = "-0120"
+
+
 class Remote(Case):
     def test_gateway_answers_requests_and_has_kept_its_messages(self):
         self.copy(self.released("starter.db"))
@@ -268,6 +276,10 @@ class Remote0110(Remote):
     suffix = "-0110"
 
 
+class Remote0120(Remote):
+    suffix = "-0120"
+
+
 class Certificate(Case):
     def test_device_gets_its_name_from_the_certificate(self):
         if os.environ["POSTBAG_WITH_TLS"] != "1":
@@ -290,12 +302,16 @@ class Certificate0110(Certificate):
     suffix = "-0110"
 
 
-class OtherFiles(Case):
-    suffix = "-0110"
+class Certificate0120(Certificate):
+    suffix = "-0120"
 
+
+class OtherFiles(Case):
     def test_other_files_of_setup_cause_no_warning(self):
         self.ok("init")
-        for name in "setup.ini", "setup-offline.ini", "setup-receipts.ini":
+        for name in ("setup-0110.ini", "setup-offline-0110.ini",
+                     "setup-offline-0120.ini", "setup-receipts-0110.ini",
+                     "setup-receipts-0120.ini"):
             with self.subTest(name):
                 self.install(name)
                 self.assert_read_without_a_warning()
@@ -303,7 +319,7 @@ class OtherFiles(Case):
     def test_shipped_files_name_the_same_device_and_database(self):
         Path(self.folder, "name").write_text("gw1\n", "utf-8")
         for path in release.files("shipped/*.ini"):
-            with self.subTest(path.name):
+            with self.subTest(path):
                 text = re.sub("(?m)^device = .*", "device = file:name",
                               path.read_text("utf-8"))
                 Path(self.folder, "gw.ini").write_text(text, "utf-8")

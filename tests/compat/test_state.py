@@ -456,6 +456,29 @@ class State091(Case):
         self.assertEqual(db.value("SELECT count(*) FROM effect"), 0)
 
 
+class State0120(Case):
+    def test_replies_go_to_the_brokers_of_their_commands(self):
+        db = self.open("origins.db")
+        for arrival in "234":
+            self.ok("inbox done", arrival, "-m", "ok", "--reply-topics", "#")
+        self.assertCountEqual(db.rows(
+            "SELECT json_extract(headers, '$.causationid'), dest FROM outbox"),
+            [("queued", "main"), ("m", "main"), ("c", "customer"),
+             ("both", "main"), ("both", "customer")])
+
+    def test_only_a_command_from_after_the_restore_is_denied(self):
+        db = self.open("restored.db")
+        for arrival in "12":
+            self.ok("inbox fail", arrival, "--reject", "--reason", "no")
+        self.relay(rig.nowhere(), source="/gateways/gw1", sections=(
+            "[consumer commands]\nfilter = gw/gw1/cmd/#"))
+        reasons = ("SELECT json_extract(headers, '$.reason') FROM outbox"
+                   " WHERE headers LIKE '%reason%' ORDER BY seq")
+        rig.wait_for(lambda: len(db.rows(reasons)) == 2, "the replies")
+        self.assertEqual(db.rows(reasons),
+                         [("its work had begun; no",), ("no",)])
+
+
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
     rig.main()

@@ -455,8 +455,8 @@ class From030(From020):
                          self.incoming)
 
 
-class From0110(From030):
-    version = "0.11.0"
+class From0120(From030):
+    version = "0.12.0"
 
 
 class KilledFrom010(From010):
@@ -505,6 +505,10 @@ class KilledFrom0100(KilledFrom030):
 
 class KilledFrom0110(KilledFrom030):
     version = "0.11.0"
+
+
+class KilledFrom0120(KilledFrom030):
+    version = "0.12.0"
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ released relay sent from a sample database.
 """
 import os
 
-import breaks
 import release
 import rig
 import wire
@@ -52,7 +51,7 @@ class Wire(release.Case):
                         and os.environ["POSTBAG_WITH_ZLIB"] != "1"):
                     self.skipTest("built without zlib")
                 sent = self.sent(name, sample["database"], {
-                    "source": breaks.DEFAULT_SOURCE, **sample["options"]})
+                    "source": wire.SOURCE, **sample["options"]})
                 self.assertCountEqual(wire.without_additions(sent),
                                       sample["sent"])
 

@@ -13,6 +13,8 @@ import release
 STREAM = re.compile(r"\b[0-9a-f]{32}(?=-\d{20}\b)")
 RANDOM_MEMBERS = ("stream", "nonce")
 RAW_DEFLATED = b"\xffPB\x01"
+# The samples were recorded with this source, the default up to 0.11.0.
+SOURCE = "/gateways/postbag"
 
 
 class Publish:

@@ -119,7 +119,7 @@ class Grants(workers.Case):
         self.assertIn("It's ours.", self.value(
             "SELECT obj_description('postbag_deadline'::regclass)"))
 
-        self.init("0.11.0")
+        self.init("0.12.0")
         self.assertEqual(self.rights(shop), before[shop])
         self.grant(shop, "DELETE ON postbag_deadline")
         self.assertEqual(self.init(), "")

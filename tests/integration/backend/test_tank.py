@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests the starter's handler for the server, and that of 0.11.0."""
+"""Tests the starter's handler for the server, and the released one."""
 import contextlib
 import json
 import runpy
@@ -19,7 +19,7 @@ from postbag_backend.testing import deliver
 SERVER = backend.ROOT / "boards/starter/server"
 TABLES = (SERVER / "tables.sql").read_text("utf-8")
 TANK = runpy.run_path(str(SERVER / "tank.py"))
-handle, run = TANK["handle"], TANK["run"]
+handle = TANK["handle"]
 
 
 def init(database):
@@ -28,9 +28,9 @@ def init(database):
 
 
 def released():
-    """Returns the script and the handler of 0.11.0, which has a view."""
+    """Returns the script and the handler of the last release."""
     with tempfile.TemporaryDirectory() as folder:
-        git_history.extract("0.11.0", folder, "boards/starter/server")
+        git_history.extract(git_history.LAST, folder, "boards/starter/server")
         return (Path(folder, "tables.sql").read_text("utf-8"),
                 runpy.run_path(f"{folder}/tank.py")["handle"])
 
@@ -51,19 +51,14 @@ class Sqlite(unittest.TestCase):
         self.script = self.db.executescript
         self.script(TABLES)
 
-    def test_script_and_handler_of_0_11_0_still_work(self):
+    def test_released_script_and_handler_still_work(self):
         tables, old_handle = released()
         self.script(tables)
         self.script(TABLES)
-        for id_, state in zip("abc", ("answered", "expired", "unknown")):
-            run(self.db, "INSERT INTO postbag_command(gateway, name, id,"
-                " state) VALUES ('gw1', 'dose', ?, ?)", id_, state)
-        self.db.commit()
         deliver(old_handle, self.db, result("a"))
         self.assertEqual(
-            self.db.execute("SELECT command, litres, result FROM dose_outcome"
-                            " ORDER BY 1").fetchall(),
-            [("a", 5, "done"), ("b", None, "not started")])
+            self.db.execute("SELECT topic FROM tank_message").fetchall(),
+            [("gw/gw1/evt/dose",)])
 
     def test_messages_are_kept_with_their_time(self):
         time = {"time": "2026-03-01T04:00:00Z"}

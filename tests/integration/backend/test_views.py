@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The public views show the problems that `status` and the page show, also in
-a database that release 0.11.0 has created or uses again."""
+a database that release 0.11.0 has created, or that the last release uses."""
 import contextlib
 import json
 import logging
@@ -38,10 +38,10 @@ class Rules:
         with self.db.transaction():
             return self.db.run(text, *values)
 
-    def released(self, *words):
-        """Runs a command of release 0.11.0, and returns its output."""
+    def released(self, *words, version=git_history.LAST):
+        """Runs a command of a release, and returns its output."""
         with tempfile.TemporaryDirectory() as folder:
-            git_history.extract("0.11.0", folder, "port/backend")
+            git_history.extract(version, folder, "port/backend")
             done = subprocess.run(
                 [sys.executable, "-Bm", "postbag_backend", *words, "--db",
                  self.place], cwd=folder, capture_output=True, text=True,
@@ -112,7 +112,7 @@ class Rules:
                              [(2,)] * 2 + [(1,)] * 6 + [(0,)])
 
     def test_upgrade_fallback_and_upgrade_keep_the_columns_and_users(self):
-        self.released("init")
+        self.released("init", version="0.11.0")
         self.add_problems()
         columns = [*map(self.columns, VIEWS)]
         for view in VIEWS:
@@ -127,7 +127,7 @@ class Rules:
                 self.assert_view(f"my_{view}")
             self.assert_list(json.loads(self.released("status", "-ojson")))
 
-    def test_release_0110_reads_a_new_database(self):
+    def test_last_release_reads_a_new_database(self):
         schema.create(self.db)
         self.add_problems()
         self.assert_list(json.loads(self.released("status", "-ojson")))
@@ -153,7 +153,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
         self.assert_list(report.fleet(self.db, 99))
 
     def test_grants_survive_and_suffice(self):
-        self.released("init")
+        self.released("init", version="0.11.0")
         self.add_problems()
         self.add_role("shop")
         self.sql(f"GRANT SELECT ON {', '.join(VIEWS)} TO shop")
@@ -163,7 +163,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
             self.assert_view(view)
 
     def test_open_transaction_on_a_view_does_not_block_an_upgrade(self):
-        self.released("init")
+        self.released("init", version="0.11.0")
         self.add_problems()
         self.sql("SET statement_timeout = 20000")
         with contextlib.closing(self.db.twin()) as reader:
@@ -178,13 +178,13 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
         self.assert_view("postbag_fleet")
 
     def test_view_with_the_users_options_is_not_replaced(self):
-        self.released("init")
+        self.released("init", version="0.11.0")
         self.add_problems()
         self.sql("ALTER VIEW postbag_status SET (security_barrier)")
         self.assert_only_stays("postbag_status", "options")
 
     def test_view_stays_readable_if_its_owner_lacks_a_right(self):
-        self.released("init")
+        self.released("init", version="0.11.0")
         self.add_problems()
         self.add_role("first")
         self.sql("GRANT SELECT ON postbag_gateway, postbag_presence,"

@@ -61,7 +61,7 @@ class Case(test_command.Case):
 
     def worker(self, *words, url=None, uri=None, shared=True, **options):
         """On PostgreSQL, the worker is shared unless `words` has --alone or
-        `shared` is false. The variable also suits a worker of 0.11.0."""
+        `shared` is false."""
         url = url or self.url
         with mock.patch.dict(os.environ, POSTBAG_BACKEND_SHARED=str(
                 int(shared and "://" in url))):
