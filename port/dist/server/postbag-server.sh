@@ -48,23 +48,6 @@ option() {
         sed -E "s/^['\"](.*)['\"]$/\1/"
 }
 
-# keep_workers_shared VENV looks at the back end that is about to be replaced.  If that
-# lacks --shared, its workers on PostgreSQL are shared unless they have --alone.  It reads
-# the files, because the program does not start after an upgrade of Python.
-keep_workers_shared() {
-    package=$(printf '%s\n' "$1"/lib/*/*/postbag_backend | sort -V | tail -n 1)
-    [ -d "$package" ] && ! grep -qrF --include='*.py' '"--shared"' "$package" || return 0
-    for file in "${options%/*}"/*.env; do
-        if [ -n "$(option POSTBAG_BACKEND_BROKER "$file")" ] &&
-            [ -z "$(option POSTBAG_BACKEND_SHARED "$file")" ] &&
-            option POSTBAG_BACKEND_DB "$file" | grep -Eq '^postgres(ql)?://' &&
-            ! option POSTBAG_BACKEND_ALONE "$file" | grep -Eiqx '1|true|yes'; then
-            printf '\nPOSTBAG_BACKEND_SHARED=1\n' >>"$file"
-            echo "Added POSTBAG_BACKEND_SHARED=1 to $file, so that its worker stays shared."
-        fi
-    done
-}
-
 # Prints the URLs of the brokers in these files, each once.  It omits what may be secret:
 # a query, and a list with credentials, which a worker refuses.
 broker_urls() {

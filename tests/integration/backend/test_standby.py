@@ -3,14 +3,10 @@
 import contextlib
 import os
 import re
-import shutil
-import subprocess
 import sys
 import urllib.request
-from pathlib import Path
 from unittest import mock
 
-import backend
 import git_history
 import rig
 import workers
@@ -39,7 +35,7 @@ class Case(workers.Case):
         return second
 
     def released(self, *words):
-        git_history.extract("0.11.0", "old", "port/backend")
+        git_history.extract(git_history.LAST, "old", "port/backend")
         with contextlib.chdir("old"):
             return self.default(*words)
 
@@ -139,23 +135,22 @@ class Postgresql(Case):
         self.assertIn("not allowed with", self.call(
             "run", self.mosquitto.uri(), "--alone", "--shared", code=2))
 
-    def test_default_worker_of_0_11_0_is_awaited(self):
+    def test_default_worker_of_the_last_release_is_awaited(self):
         old = self.released()
         new = self.second()
         self.assertEqual(old.end(), 0)
         new.wait_err("subscribed")
 
-    def test_upgrade_and_fallback_with_alone_lose_nothing(self):
+    def test_upgrade_and_fallback_lose_nothing(self):
         old = self.released()
-        new = self.default("--alone")
         self.feed(*"x" * 20)
-        self.assertEqual((old.end(), new.end()), (0, 0))
+        self.assertEqual(old.end(), 0)
         self.feed(*"x" * 20)
         new = self.default()
         self.wait_count("postbag_message", 40)
         new.kill()
         self.feed(*"x" * 20)
-        self.released("--alone")
+        self.released()
         self.wait_count("postbag_message", 60)
 
 
@@ -178,58 +173,6 @@ class Sqlite(Case):
         self.assertIn("already has a worker",
                       self.call(*run, "--alone", code=1))
         self.assertIn("needs PostgreSQL", self.call(*run, "--shared", code=1))
-
-
-class Install(rig.Case):
-    """Runs the step of `install` on a folder of its own."""
-    WORKER = ("POSTBAG_BACKEND_BROKER=mqtts://localhost\n"
-              "POSTBAG_BACKEND_DB=postgresql:///fleet")
-
-    def install(self, python, release=None):
-        package = Path(self.folder, "venv/lib", python, "site-packages",
-                       "postbag_backend")
-        shutil.rmtree(package, ignore_errors=True)
-        if release:
-            git_history.extract(release, package,
-                                "port/backend/postbag_backend")
-        else:
-            shutil.copytree(backend.PACKAGE / "postbag_backend", package)
-
-    def upgrade(self, files):
-        folder = Path(self.folder)
-        for name, text in files.items():
-            (folder / f"{name}.env").write_text(text)
-        subprocess.run(
-            ["sh", "-euc", '. "$0"; options=$1; keep_workers_shared "$2"',
-             backend.ROOT / "port/dist/server/postbag-server.sh",
-             folder / "main.env", folder / "venv"],
-            check=True, capture_output=True)
-        return {name: (folder / f"{name}.env").read_bytes().decode()
-                for name in files}
-
-    def test_only_shared_workers_of_0_11_0_get_the_variable(self):
-        self.install("python3.11", "0.11.0")
-        shared = {"main": self.WORKER, "second": self.WORKER + "\r\n",
-                  "off": self.WORKER + "\nPOSTBAG_BACKEND_ALONE=no\n"}
-        kept = {"alone": self.WORKER + '\nPOSTBAG_BACKEND_ALONE="Yes"\r\n',
-                "chosen": self.WORKER + "\nPOSTBAG_BACKEND_SHARED=0\n",
-                "sqlite": self.WORKER.replace("postgresql:///", ""),
-                "push": self.WORKER.replace("POSTBAG_BACKEND_BROKER", "URL")}
-        after = self.upgrade(shared | kept)
-        self.assertEqual({name: after[name] for name in kept}, kept)
-        for name, text in shared.items():
-            self.assertEqual(after[name].split(),
-                             [*text.split(), "POSTBAG_BACKEND_SHARED=1"])
-        self.assertEqual(self.upgrade(after), after)
-
-    def test_default_worker_becomes_shared_only_after_a_fallback(self):
-        files = {"main": self.WORKER}
-        self.assertEqual(self.upgrade(files), files)  # as in a restore
-        self.install("python3.9", "0.11.0")
-        self.install("python3.11")
-        self.assertEqual(self.upgrade(files), files)
-        self.install("python3.11", "0.11.0")
-        self.assertIn("SHARED=1", self.upgrade(files)["main"])
 
 
 if __name__ == "__main__":
