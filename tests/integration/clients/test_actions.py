@@ -2,19 +2,20 @@
 """test_actions.py Python|Node: what a client does with an action's commands.
 
 The tests store the commands, and check the names as a mock of the relay.
-test_relay.py and test_dosing.py have actions with the real one.
+test_dosing.py has actions with the real one.
 """
 import json
 import os
 import signal
 import sqlite3
 import stat
+import time
 from pathlib import Path
 
 import languages
 import rig
 from node_tools import HERE
-from test_handlers import BOOT, HOUR_MS, OTHER_BOOT, WALL_MS, mono_ms
+from test_handlers import BOOT, HOUR_MS, OTHER_BOOT, mono_ms
 
 FULL = ("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
         " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
@@ -34,16 +35,21 @@ def rejected(reason):
     return "dead", "rejected", reason, 1
 
 
+def store(db, id, name="dose", **columns):
+    row = {"consumer": "commands", "id": id, "topic": f"gw/gw1/cmd/{name}",
+           "payload": "{no json", "content_hash": bytes(32),
+           "response_topic": "res", "received_ms": int(time.time() * 1000),
+           "boot": BOOT, "mono_ms": mono_ms(), "expires_ms": HOUR_MS,
+           **columns}
+    db.run(f"INSERT INTO inbox({', '.join(row)})"
+           f" VALUES ({', '.join('?' * len(row))})", *row.values())
+
+
 class MockRelay:
     """Does the relay's part by SQL."""
 
-    def store(self, id, name="dose", **columns):
-        row = {"consumer": "commands", "id": id, "topic": f"gw/gw1/cmd/{name}",
-               "payload": "{no json", "content_hash": bytes(32),
-               "response_topic": "res", "received_ms": WALL_MS, "boot": BOOT,
-               "mono_ms": mono_ms(), "expires_ms": HOUR_MS, **columns}
-        self.db.run(f"INSERT INTO inbox({', '.join(row)})"
-                    f" VALUES ({', '.join('?' * len(row))})", *row.values())
+    def store(self, id, **columns):
+        store(self.db, id, **columns)
 
     def unchecked(self):
         return self.count("pragma_table_list('inbox_action')") and self.count(

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""test_dosing.py Python|Node: the examples dosing.py and dosing.js.
+"""test_dosing.py Python|Node: the examples dosing.py and dosing.js, and the
+manual's action, with the real relay.
 
-No relay runs; the tests store the commands, and read the outbox.
+No broker runs; the tests store the commands, and read the outbox.
 """
 import json
 import shutil
@@ -11,14 +12,14 @@ import time
 from pathlib import Path
 
 import languages
+import pages
 import rig
 from node_tools import ROOT
-from test_handlers import BOOT, OTHER_BOOT, mono_ms
+from test_actions import store
+from test_handlers import OTHER_BOOT, mono_ms
 
-FULL = ("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
-        " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
-# Stands for a card that stalls: the handler's transaction for order 2 hangs.
-STALL = ("CREATE TRIGGER mock_stall AFTER INSERT ON dose WHEN NEW.litres = 2"
+# Stands for a card that stalls: the transaction that claims dose 2 hangs.
+STALL = ("CREATE TRIGGER mock_stall AFTER UPDATE ON inbox WHEN NEW.id = '2'"
          " BEGIN SELECT count(*) FROM (WITH RECURSIVE n(i) AS (SELECT 1"
          " UNION ALL SELECT i FROM n) SELECT i FROM n); END")
 
@@ -27,185 +28,172 @@ class Dosing:
     def setUp(self):
         super().setUp()
         self.apps = []
-        self.config = Path(self.folder, "gw.ini")
-        self.config.write_text(f"[postbag]\ndb = {self.db_path}\n[mqtt]\n"
-                               "uri = tcp://127.0.0.1:1\nclient_id = gw1\n")
+        self.config = Path(self.folder, "relay.ini")
+        self.config.write_text(
+            f"[postbag]\ndb = {self.db_path}\nrun_dir = none\n"
+            "reply_topics = res\nreply_dead = 1\n"
+            f"[mqtt]\nuri = {rig.nowhere()}\nclient_id = gw1\n"
+            "[consumer commands]\nfilter = gw/gw1/cmd/#\n")
+        self.keep(rig.Process(self.folder, "relay",
+                              [rig.COMMAND, "relay", "--config", self.config]))
+        rig.wait_for(lambda: self.count(
+            "outbox_meta WHERE key LIKE 'consumers/%'"), "the relay runs")
+
+    def example(self):
+        return ROOT / f"boards/host/examples/dosing{self.SUFFIX}"
 
     def app(self):
-        self.apps.append(self.start(
-            ROOT / f"boards/host/examples/dosing{self.SUFFIX}", self.config,
-            name=f"app{len(self.apps)}"))
+        self.apps.append(self.start(self.example(), self.config,
+                                    name=f"app{len(self.apps)}"))
         return self.apps[-1]
 
-    def kill(self):
-        self.apps[-1].signal(signal.SIGKILL)
-        self.apps[-1].popen.wait(rig.WAIT_S)
-
-    def order(self, litres, expires_ms=3600000, boot=BOOT):
+    def dose(self, litres, **columns):
         """The amount is also the command's id."""
-        self.db.run(
-            "INSERT INTO inbox(consumer, id, topic, payload, content_hash,"
-            " received_ms, boot, mono_ms, expires_ms) VALUES ('commands', ?,"
-            " 'gw/gw1/cmd/dose', ?, zeroblob(32), 1, ?, ?, ?)", str(litres),
-            json.dumps({"litres": litres}), boot, mono_ms(), expires_ms)
+        store(self.db, str(litres), payload=json.dumps({"litres": litres}),
+              **columns)
 
     def pumped(self):
         return [int(word) for app in self.apps
                 for word in app.out().split()[1::2]]
 
-    def results(self, count):
-        rig.wait_for(lambda: self.count("outbox") >= count, "the results")
-        rows = self.db.rows(
-            "SELECT payload ->> 'command', payload ->> 'result' FROM outbox"
-            " WHERE topic = 'gw/gw1/evt/dose' AND priority = 1")
-        self.assertEqual(rows, self.db.rows(
-            "SELECT headers ->> 'causationid', headers ->> 'commandresult'"
-            " FROM outbox WHERE topic = 'gw/gw1/evt/dose'"))
+    def replies(self, count, what="headers ->> 'status'"):
+        rig.wait_for(lambda: self.count("outbox WHERE topic = 'res'") >= count,
+                     "the replies")
+        rows = self.db.rows(f"SELECT headers ->> 'causationid', {what}"
+                            " FROM outbox WHERE topic = 'res'")
         self.assertEqual((len(dict(rows)), len(rows)), (count, count))
-        self.assertEqual(self.count("dose"), 0)
-        return {int(command): result for command, result in rows}
+        return dict(rows)
 
-    def test_no_order_runs_twice_through_kills(self):
+    def assert_second_copy_leaves_the_pump_alone(self):
+        second = self.app()
+        self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
+        self.assertIn("already running", second.err())
+        self.assertNotIn("the pump is off", second.err())
+
+    def test_application_has_at_most_40_lines(self):
+        _, own = self.example().read_text().split(" The application.\n")
+        self.assertLessEqual(len(own.strip().splitlines()), 40)
+
+    def test_no_dose_runs_twice_through_kills(self):
         amounts = range(1, 21)
         for litres in amounts:
-            self.order(litres)
+            self.dose(litres)
         for _ in range(5):
-            self.app()
             before = len(self.pumped())
+            app = self.app()
             rig.wait_for(lambda before=before: len(self.pumped()) > before
                          or self.count("outbox") == len(amounts), "a dose")
             time.sleep(self.random.random() / 5)
-            self.kill()
+            app.kill()
         self.app()
-        results, pumped = self.results(len(amounts)), self.pumped()
+        replies, pumped = self.replies(len(amounts)), self.pumped()
         self.assertEqual(pumped, sorted(set(pumped)))
-        for litres, result in results.items():
-            self.assertIn(result, ("done", "interrupted") if litres in pumped
-                          else ("interrupted",))
+        for litres in amounts:
+            self.assertIn(replies[str(litres)],
+                          ("done", "failed") if litres in pumped
+                          else ("failed",))
+        self.assertEqual(
+            self.count("outbox WHERE headers ->> 'status' = 'failed' AND"
+                       " headers ->> 'reason' NOT LIKE 'its work had begun%'"),
+            0)
+
+    def test_dose_that_is_invalid_or_has_no_deadline_is_rejected(self):
+        self.dose(1, expires_ms=None)
+        for litres in 101, 1.5, True, 2:
+            self.dose(litres)
+        self.app()
+        self.assertEqual(self.replies(5), {
+            "1": "rejected", "101": "rejected", "1.5": "rejected",
+            "True": "rejected", "2": "done"})
+        self.assertEqual(self.pumped(), [2])
 
     def test_command_from_before_a_reboot_does_not_start(self):
         # It arrived a minute before this boot, and has not expired.
-        self.order(1, expires_ms=mono_ms() + 3600000, boot=OTHER_BOOT)
-        self.db.run("UPDATE inbox SET received_ms = ?",
-                    int(time.time() * 1000) - mono_ms() - 60000)
-        self.order(2)
+        self.dose(1, expires_ms=mono_ms() + 3600000, boot=OTHER_BOOT,
+                  received_ms=int(time.time() * 1000) - mono_ms() - 60000)
+        self.dose(2)
         self.app()
-        self.assertEqual(self.results(2), {1: "not started", 2: "done"})
+        self.assertEqual(self.replies(2), {"1": "expired", "2": "done"})
         self.assertEqual(self.pumped(), [2])
 
-    def test_dose_without_a_deadline_is_rejected(self):
-        self.order(1, expires_ms=None)
-        self.order(2)
+    def test_late_dose_does_not_start_in_a_new_container(self):
+        container = self.container()
+        if subprocess.run([*container, "true"], check=False).returncode:
+            self.skipTest("not permitted: a namespace")
+        self.PROGRAM = (*container, *self.PROGRAM)
+        self.dose(1, expires_ms=1000, mono_ms=mono_ms() - 1000)
+        self.dose(2)
         self.app()
-        self.wait_done(1)
-        self.assertEqual(self.results(1), {2: "done"})
-        self.assertIn("--ttl", self.db.value(
-            "SELECT error FROM inbox WHERE state = 'dead'"))
+        self.assertEqual(self.replies(2), {"1": "expired", "2": "done"})
 
-    def test_id_that_no_header_can_hold_becomes_hex(self):
-        for litres, id_ in (1, "\x01"), (2, b"\x02"), (3, "1\x85"):
-            self.order(litres)
-            self.db.run("UPDATE inbox SET id = ? WHERE id = ?", id_,
-                        str(litres))
-        self.app()
-        rig.wait_for(lambda: self.count("outbox") == 3, "the results")
-        self.assertEqual(
-            self.db.rows("SELECT headers ->> 'causationid' FROM outbox"),
-            [("01",), ("02",), ("31c285",)])
+    def test_pump_is_off_at_the_start_and_after_an_orderly_stop(self):
+        app = self.app()
+        app.wait_err("the pump is off")
+        self.dose(50)
+        app.wait_out("pumping 50")
+        app.signal(signal.SIGTERM)
+        self.assertEqual(app.popen.wait(rig.WAIT_S), 0)
+        self.assertEqual(app.err().count("the pump is off"), 3)
+        self.assertEqual(self.replies(1), {"50": "done"})
 
-    def test_second_copy_does_not_start(self):
-        self.order(1)
+    def test_second_copy_in_another_container_does_not_start(self):
         first = self.app()
-        self.results(1)
+        first.wait_err("the pump is off")
         first.pause()
         link = Path(self.folder, "link.db")
         link.symlink_to(self.db_path)
         self.config.write_text(
             self.config.read_text().replace(self.db_path, str(link)))
-        second = self.app()
-        self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
-        self.assertIn("already running", second.err())
+        # A container would hide the claim on the pump, as this name does.
+        self.env = {**self.env, "MOCK_HARDWARE": Path(self.folder).name}
+        self.assert_second_copy_leaves_the_pump_alone()
         first.kill()
-        self.order(2)
+        self.dose(2)
         self.app()
-        self.assertEqual(self.results(2)[2], "done")
+        self.assertEqual(self.replies(1), {"2": "done"})
 
     def test_second_copy_with_another_database_does_not_start(self):
-        self.order(1)
-        self.app()
-        self.results(1)
+        self.app().wait_err("the pump is off")
         other = shutil.copy(self.db_path, f"{self.folder}/other.db")
         self.config.write_text(
             self.config.read_text().replace(self.db_path, other))
-        second = self.app()
-        self.assertEqual(second.popen.wait(rig.WAIT_S), 1)
-        self.assertIn("already running", second.err())
+        self.assert_second_copy_leaves_the_pump_alone()
 
-    def test_pump_stops_while_a_handler_is_stalled(self):
-        self.order(100)
+    def test_pump_stops_while_a_commit_is_stalled(self):
+        self.db.run(STALL)
+        self.dose(100)
         app = self.app()
         app.wait_out("pumping 100")
-        self.db.run(STALL)
-        self.order(2)
-        app.wait_err("pump is off")
-        self.kill()
+        self.dose(2)
+        app.wait_err("the pump is off", 2)
+        app.kill()
 
-    def test_late_order_does_not_start_in_a_new_container(self):
-        self.order(1)
-        self.app()
-        self.results(1)
-        self.kill()
-        self.db.run("INSERT INTO dose VALUES (NULL, '2', 2, ?, ?, 'waiting')",
-                    BOOT.hex().upper(), int(1000 * time.monotonic()))
-        container = self.container()
-        if subprocess.run([*container, "true"], check=False).returncode:
-            self.skipTest("not permitted: a namespace")
-        self.PROGRAM = (*container, *self.PROGRAM)
-        self.app()
-        self.assertEqual(self.results(2)[2], "not started")
-
-    def test_idle_copy_does_not_deny_the_dose_of_another(self):
-        self.order(1)
-        self.app()
-        self.results(1)
-        self.db.run("INSERT INTO dose VALUES (NULL, '2', 2, '', 0, 'begun')")
-        self.assertEqual(self.results(2)[2], "interrupted")
-
-    def test_each_stored_state_gets_its_result_despite_a_full_outbox(self):
-        self.db.run(FULL)
-        self.order(1)
-        self.app()
-        self.wait_done(1)
-        rig.wait_for(lambda: self.count("dose WHERE state = 'done'"), "done")
-        self.kill()
-        self.assertAlmostEqual(self.db.value("SELECT deadline_ms FROM dose"),
-                               self.db.value("SELECT mono_ms FROM inbox")
-                               + 3600000, delta=rig.WAIT_S * 1000)
-        for litres, boot, deadline_ms, state in (
-                (2, None, 2**62, "begun"), (3, "earlier", 2**62, "waiting"),
-                (4, None, 1, "waiting"), (5, None, 2**62, "waiting"),
-                (6, None, None, "waiting")):
-            self.db.run(
-                "INSERT INTO dose SELECT NULL, ?, ?, ifnull(?, boot), ?, ?"
-                " FROM dose WHERE litres = 1",
-                str(litres), litres, boot, deadline_ms, state)
-        self.app()
-        rig.wait_for(lambda: self.count("dose WHERE state = 'done'") == 2,
-                     "the last order is done")
-        self.db.run("DROP TRIGGER mock_limit")
-        self.assertEqual(self.results(6), {
-            1: "done", 2: "interrupted", 3: "not started", 4: "not started",
-            5: "done", 6: "not started"})
-        self.assertEqual(self.pumped(), [1, 5])
+    def test_action_in_the_manual_books_what_has_moved(self):
+        code, = pages.blocks(pages.read("docs/clients.md"), self.SUFFIX[1:])
+        program = Path(self.folder, "unlock" + self.SUFFIX)
+        program.write_text(code)
+        Path(self.folder, "driver" + self.SUFFIX).write_text(self.MOCK_DRIVER)
+        for id in "opens", "blocked":
+            store(self.db, id, name="unlock")
+        self.start(program)
+        self.assertEqual(
+            self.replies(2, "ifnull(headers ->> 'reason', payload || '')"),
+            {"opens": '{"seconds":2}', "blocked": "the lock is blocked"})
+        self.assertEqual(self.db.rows("SELECT * FROM opening"), [("opens", 2)])
 
 
 class Python(Dosing, languages.Python, languages.Case):
+    MOCK_DRIVER = "is_blocked, open_lock = [True, False].pop, lambda: 2"
+
     def container(self):
         """Its CLOCK_BOOTTIME begins near zero."""
         return "unshare", "--time", f"--boottime=-{mono_ms() // 1000}"
 
 
 class Node(Dosing, languages.Node, languages.Case):
+    MOCK_DRIVER = ("let calls = 0; exports.isBlocked = async () => calls++;"
+                   " exports.openLock = async () => 2;")
+
     def container(self):
         """Its /proc/uptime is a mock of the one that lxcfs provides."""
         uptime = Path(self.folder, "uptime")
