@@ -37,7 +37,11 @@ const PARTS = {
   "bad reply": () => NaN,
   "crash": () => process.kill(process.pid, "SIGKILL"),
 };
-const RECORDS = { ...PARTS, commit: () => db.exec("COMMIT") };
+const RECORDS = {
+  ...PARTS,
+  commit: () => db.exec("COMMIT"),
+  grow: () => void db.exec("INSERT INTO effect SELECT zeroblob(n) FROM size"),
+};
 
 const part = (name) => (command) => {
   say(`${name} ${command.id}`);
@@ -49,6 +53,8 @@ function record(command, result) {
   return RECORDS[command.id.split(",")[1]](command) ?? result;
 }
 
+if ("pragma" in options)
+  db.exec(`PRAGMA ${options.pragma}`);
 const inbox = new postbag.Inbox(db);
 for (const name of options.names ?? ["dose"]) {
   inbox.onAction(name, part("run"), { record: options.record && record,

@@ -58,6 +58,8 @@ RECORDS = {
     **PARTS,
     "put": lambda c: postbag.put(db, "evt", c.id) and None,
     "commit": lambda c: db.commit(),
+    "grow": lambda c: db.execute(
+        "INSERT INTO effect SELECT zeroblob(n) FROM size").close(),
 }
 
 
@@ -73,6 +75,8 @@ def record(command, result):
     return RECORDS[command.id.split(",")[1]](command) or result
 
 
+if "pragma" in options:
+    db.execute("PRAGMA " + options["pragma"])
 inbox = postbag.Inbox(db)
 for name in options.get("names", ["dose"]):
     inbox.on_action(

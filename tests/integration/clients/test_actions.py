@@ -238,6 +238,16 @@ class Actions(MockRelay):
         self.assertEqual(self.calls(), ["run ok,put", "run ok,ok"])
         self.assertEqual((self.count("outbox"), self.count("effect")), (1, 2))
 
+    def test_full_disk_repeats_only_record(self):
+        self.db.run("CREATE TABLE size AS SELECT 10000000 AS n")
+        self.store("ok,grow")
+        app = self.app(record=True, pragma="max_page_count = 1000")
+        app.wait_err("waits to store its result: database or disk is full")
+        self.db.run("UPDATE size SET n = 1")
+        self.assertEqual(self.endings(), {"ok,grow": DONE})
+        self.assertEqual((self.calls(), self.count("effect")),
+                         (["run ok,grow"], 2))
+
     def test_twelve_actions_and_a_handler_run_side_by_side(self):
         names = [f"lock/{n}" for n in range(12)]
         for name in names:
