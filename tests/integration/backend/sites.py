@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """A site is a gateway with hardware for both kinds of action at most once: a
-door, which a program opens, and the pump of the example dosing.py. The
-hardware's logs outlast each restore and each replacement of the board.
+door, which a program opens, and the pump of release 0.12.0's dosing.py, which
+stores orders and reports them with `commandresult`. The hardware's logs
+outlast each restore and each replacement of the board.
 
 As in the file from `setup`, dosing.py also gets the door's commands, and
 rejects them."""
@@ -11,6 +12,7 @@ import os
 import sys
 
 import backend
+import git_history
 import rig
 import stalls
 from faultproxy import Faults
@@ -36,7 +38,7 @@ reply_priority = 1
 exec = sh door.sh
 max_attempts = 1
 """
-DOSING = backend.ROOT / "boards/host/examples/dosing.py"
+DOSING = "boards/host/examples/dosing.py"
 
 
 class Weather(enum.Enum):
@@ -67,7 +69,8 @@ class Site(stalls.Board):
     def start_dosing(self):
         self.dosing = self.test.keep(rig.Process(
             self.test.folder, f"dosing-{self.name}",
-            [sys.executable, DOSING, self.ini], cwd=self.folder,
+            [sys.executable, git_history.checkout("0.12.0") / DOSING,
+             self.ini], cwd=self.folder,
             env={"PYTHONPATH": str(backend.ROOT / "port/python"),
                  "MOCK_HARDWARE": os.environ["MOCK_HARDWARE"] + self.name,
                  "PATH": os.path.dirname(self.command)}))
