@@ -9,6 +9,7 @@ import os
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
 import git_history
 import release
@@ -45,6 +46,12 @@ def backend(version=LAST):
     """Returns the words that start a release's `postbag-backend`."""
     return ["env", "-C", source(version) / "port/backend", sys.executable,
             "-B", "-m", "postbag_backend"]
+
+
+def roll_back_file(path: Path) -> None:
+    """Takes the step of "Rolling back" for a file from today's `setup`."""
+    text = path.read_text("utf-8")
+    path.write_text(text.replace("yield_to_narrower = 1\n", ""), "utf-8")
 
 
 def only_in_proof(*classes):
