@@ -602,9 +602,33 @@ CREATE TABLE inbox_run(dest TEXT NOT NULL,
    filter TEXT NOT NULL,
    keeps_ids INTEGER NOT NULL) STRICT;
 
--- Only within the transaction that creates inbox_run anew
+-- Only within the transaction that raises the schema's version for a run
 
-CREATE INDEX inbox_run_step ON inbox_run(dest);
+CREATE TABLE inbox_step(x);
+
+-- Only within the same transaction
+
+CREATE INDEX inbox_step_x ON inbox_step(x);
+
+-- Only with actions, or with requests and the consumer "commands"
+
+CREATE TABLE inbox_action(name TEXT PRIMARY KEY,
+ is_registered INTEGER NOT NULL,
+   checked_version INTEGER,
+ runs INTEGER NOT NULL DEFAULT 0,
+   arrival INTEGER,
+   boot BLOB,
+ mono_ms INTEGER) STRICT, WITHOUT ROWID;
+
+-- Only once a program or slow part has only one attempt
+
+CREATE TABLE inbox_once(consumer TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
+
+-- Only after an interrupted program, or with requests and a program
+
+CREATE TABLE inbox_interruption(arrival INTEGER PRIMARY KEY,
+   attempts INTEGER NOT NULL,
+   runs INTEGER NOT NULL) STRICT;
 
 -- Only after a long search for a retained command
 

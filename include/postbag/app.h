@@ -9,6 +9,7 @@
 #ifndef POSTBAG_APP_H
 #define POSTBAG_APP_H
 
+#include "postbag/inbox.h"
 #include "postbag/paho.h"
 #include "postbag/postbag.h"
 
@@ -126,6 +127,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open_file(struct postbag_app **out,
  */
 POSTBAG_API POSTBAG_CHECK int postbag_app_on(struct postbag_app *app,
     const char *consumer, postbag_handler handler, void *ctx);
+
+/**
+ * Add an action as postbag_on_action() does, to the section `[consumer commands]`.
+ * If that gets no handler, its other commands are rejected.
+ * @return as postbag_on_action(), or ENOTFOUND if the file lacks that section
+ * @note Only in the setup function of postbag_app_open_file(), else ESTATE.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_app_on_action(struct postbag_app *app,
+    const char *name, const struct postbag_action *action);
 
 /**
  * Wait for the backlog, stop the engine and close everything.  First stop your

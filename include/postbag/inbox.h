@@ -29,13 +29,13 @@ extern "C" {
  * You may use a writer or connection that you opened for this thread.
  *
  * The slow part runs again on every retry, so it must be idempotent.  The
- * command's source and ID are the same in each run.  For work that must not repeat,
- * see "Choose a design" in docs/commands.md.
+ * command's source and ID are the same in each run.  Each attempt is counted on disk
+ * before it runs.  For work that must not repeat, use postbag_on_action().
  *
  * After the slow part, the handler is skipped in these cases:
  * - The process exits before the handler starts.
  * - Storage fails, or the write lock stays busy for about 10 s.  The command is
- *   then retried without counting an attempt (but see has_outside_effect).
+ *   then retried, and only its first attempt counts (but see has_outside_effect).
  * - Meanwhile, the command was discarded or another process handled it.
  * - Meanwhile, an older command with the same key was requeued and must go first.
  *   This case does not apply with the consumer option has_outside_effect.
@@ -61,8 +61,9 @@ typedef enum postbag_outcome (*postbag_slow_part)(
  * directly after the slow part, so ctx needs no lock unless consumers share it.
  * A command's expiry is checked only before the slow part.
  *
- * Any other consumer whose filter matches gets the command too.  Its handler must
- * return POSTBAG_DONE without a reply, or the sender gets two answers.
+ * Any other consumer whose filter matches gets the command too.  If its handler
+ * rejects the command, the sender is not told.  If it replies, the sender gets two
+ * answers.
  *
  * The handler may be skipped, so do not rely on it to free what the slow part
  * has left in ctx.  Free that in the next slow part, or after postbag_close().
@@ -80,6 +81,42 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_slow(struct postbag *p,
  * @note The thread that opened the engine.  Does not block.
  */
 POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
+
+/* ---- Actions ----------------------------------------------------------- */
+
+/**
+ * The parts of an action, which moves hardware at most once for each command.  They
+ * are called on the action's own thread, for one command at a time, so `ctx` needs no
+ * lock unless others share it.  See "Actions" in docs/commands.md.
+ */
+struct postbag_action {
+    size_t struct_size;
+    /** Moves the hardware, with no transaction open.  It may begin and end its own
+        with the writer, but must not reply.  Return POSTBAG_DONE after a success,
+        postbag_reject() only if nothing has moved, and otherwise POSTBAG_RETRY,
+        which the sender sees as `unknown`.  It is never called again. */
+    postbag_handler run;
+    /** Optional.  A handler that stores a success, and may reply.  After a storage
+        error or with a full outbox, it is called again. */
+    postbag_handler record;
+    /** Optional.  Takes the place of `run` after a kill, up to three times.  It asks
+        the hardware what has happened, and returns as `run` would have. */
+    postbag_handler recover;
+    void *ctx; /**< passed to each part; borrowed until postbag_close() */
+};
+
+/**
+ * Make the commands `name` of the consumer "commands" an action.  That consumer needs a
+ * handler, which gets all other commands.  A command without a deadline is rejected.
+ * The action gets its own thread and connection, as a slow part does.
+ * @param action  copied
+ * @return POSTBAG_OK, EINVAL, ESTATE (running), EBUSY (another program has actions on
+ *         this database), EIO, EVERSION, ENOMEM.  The log has the cause.
+ * @note The thread that opened the engine.  Waits for up to 1 s.  postbag_stop() and
+ *       postbag_close() wait for running actions.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_on_action(
+    struct postbag *p, const char *name, const struct postbag_action *action);
 
 /* ---- Kept replies ------------------------------------------------------- */
 
@@ -175,14 +212,10 @@ struct postbag_consumer_options {
     /** Overrides the option max_attempts; 0 keeps the option's value.  Setting
         this field for a consumer without a handler is an error. */
     uint32_t max_attempts;
-    /** Set this to nonzero if the slow part (postbag_on_slow()) has an effect
-        outside the database.  Each attempt is then counted on disk before the slow
-        part runs.  So with max_attempts 1, the slow part runs at most once.
-
-        The handler, which runs after the slow part, should reply with
-        postbag_reply_or_keep().  If a storage error, such as a full disk, prevents
-        the commit, the slow part is not repeated.  The consumer waits, and then
-        calls only the handler again, with the same ctx. */
+    /** Set this to nonzero if the slow part (postbag_on_slow()) must not be repeated
+        because a storage error, such as a full disk, prevents the commit.  The
+        consumer then waits, and calls only the handler again, with the same ctx.
+        That handler should reply with postbag_reply_or_keep(). */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
         They are called with the consumer's ctx, on its thread.  The consumer

@@ -19,6 +19,7 @@
 
 struct app_file {
     unsigned char is_subscribed[SECTIONS_MOST];
+    int has_actions;
     char run_dir[RUN_DIR_BYTES];
     struct config config; /* has no [forward] section, only [consumer] ones */
 };
@@ -88,6 +89,23 @@ static int subscribe(
     return POSTBAG_OK;
 }
 
+/* Returns the index of the section [consumer NAME], or reports that there is none. */
+static int find_section(const struct config *c, const char *consumer)
+{
+    for (int i = 0; i < c->section_count; i++)
+        if (strcmp(c->sections[i].name, consumer) == 0)
+            return i;
+
+    char names[400] = "none";
+    size_t len = 0;
+    for (int i = 0; i < c->section_count && len < sizeof(names); i++)
+        len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s",
+            i > 0 ? ", " : "", c->sections[i].name);
+    return config_report(c, POSTBAG_ENOTFOUND,
+        "%s: there is no [consumer %s]; the file's consumers: %s", c->path,
+        consumer, names);
+}
+
 int postbag_app_on(struct postbag_app *app, const char *consumer,
     postbag_handler handler, void *ctx)
 {
@@ -102,19 +120,33 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
     if (consumer == NULL)
         return postbag__app_report(
             a, POSTBAG_EINVAL, "the consumer has no name");
-    const struct config *c = &a->file->config;
-    for (int i = 0; i < c->section_count; i++)
-        if (strcmp(c->sections[i].name, consumer) == 0)
-            return subscribe(a, i, handler, ctx);
+    int index = find_section(&a->file->config, consumer);
+    return index < 0 ? index : subscribe(a, index, handler, ctx);
+}
 
-    char names[400] = "none";
-    size_t len = 0;
-    for (int i = 0; i < c->section_count && len < sizeof(names); i++)
-        len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s",
-            i > 0 ? ", " : "", c->sections[i].name);
-    return config_report(c, POSTBAG_ENOTFOUND,
-        "%s: there is no [consumer %s]; the file's consumers: %s", c->path,
-        consumer, names);
+int postbag_app_on_action(struct postbag_app *app, const char *name,
+    const struct postbag_action *action)
+{
+    struct app *a = (struct app *)app;
+
+    if (a == NULL)
+        return POSTBAG_EINVAL;
+    if (a->file == NULL)
+        return postbag__app_report(a, POSTBAG_ESTATE,
+            "call postbag_app_on_action() in the setup function of "
+            "postbag_app_open_file()");
+    int err = find_section(&a->file->config, "commands");
+    if (err >= 0)
+        err = postbag_on_action(app->engine, name, action);
+    a->file->has_actions |= err == POSTBAG_OK;
+    return err;
+}
+
+static enum postbag_outcome reject_unknown(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx, (void)w;
+    return postbag_reject(cmd, "unknown command");
 }
 
 /* Subscribes to the topics of each [consumer] section for which the firmware
@@ -126,7 +158,8 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
  * subscription would store second copies that nobody pulls.  In that case, this
  * function only logs a warning for each unused section.
  *
- * The section for the server's requests has its own handler in both cases. */
+ * In both cases, the sections for the server's requests and for actions get a
+ * handler. */
 static int subscribe_rest(struct app *a, const struct postbag_config *engine)
 {
     const struct config *c = &a->file->config;
@@ -143,6 +176,9 @@ static int subscribe_rest(struct app *a, const struct postbag_config *engine)
                 postbag__remote_subscribe(
                     &a->remote, a->parts.engine, engine, &c->sections[i]),
                 "cannot use [consumer postbag]");
+        else if (a->file->has_actions &&
+                 strcmp(c->sections[i].name, "commands") == 0)
+            err = subscribe(a, i, reject_unknown, NULL);
         else if (own == 0)
             err = subscribe(a, i, NULL, NULL);
         else

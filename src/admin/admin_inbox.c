@@ -40,8 +40,9 @@ static int end(struct postbag_admin *a,
     return err;
 }
 
-int postbag_admin_inbox_requeue(struct postbag_admin *a,
-    const struct postbag_inbox_choice *which, int64_t *count_out)
+int postbag__admin_inbox_requeue(struct postbag_admin *a,
+    const struct postbag_inbox_choice *which, int64_t *count_out,
+    int64_t *left_out)
 {
     struct postbag_inbox_choice w;
     int64_t count = 0;
@@ -50,7 +51,15 @@ int postbag_admin_inbox_requeue(struct postbag_admin *a,
     if (err != POSTBAG_OK)
         return err;
     err = postbag__inbox_requeue(&a->db, &w, &count);
+    if (err == POSTBAG_OK && left_out != NULL)
+        err = postbag__inbox_count_once(&a->db, &w, left_out);
     return end(a, &w, err, count, count_out);
+}
+
+int postbag_admin_inbox_requeue(struct postbag_admin *a,
+    const struct postbag_inbox_choice *which, int64_t *count_out)
+{
+    return postbag__admin_inbox_requeue(a, which, count_out, NULL);
 }
 
 int postbag_admin_inbox_discard(struct postbag_admin *a,

@@ -194,11 +194,12 @@ static int resend(struct request *r)
 
 static int withdraw(struct request *r)
 {
-    static const char *const replies[] = {[WITHDRAWAL_DONE] = "withdrawn",
-        [WITHDRAWAL_STORED] = "stored",
-        [WITHDRAWAL_CHANGED] = "unknown\",\"reason\":\"changed",
-        [WITHDRAWAL_PRUNED] = "unknown\",\"reason\":\"pruned",
-        [WITHDRAWAL_UNCERTAIN] = "unknown\",\"reason\":\"identity"};
+    static const char *const replies[] = {[WITHDRAWAL_DONE] = "\"withdrawn\"",
+        [WITHDRAWAL_STORED] = "\"stored\"",
+        [WITHDRAWAL_RUNNING] = "\"stored\",\"running\":true",
+        [WITHDRAWAL_CHANGED] = "\"unknown\",\"reason\":\"changed\"",
+        [WITHDRAWAL_PRUNED] = "\"unknown\",\"reason\":\"pruned\"",
+        [WITHDRAWAL_UNCERTAIN] = "\"unknown\",\"reason\":\"identity\""};
     const struct withdrawal w = {r->dest.name, r->source, r->json,
         postbag__moment_now(r->admin->port, r->admin->boot)};
     /* The inbox would store a longer id as a hash. */
@@ -213,7 +214,7 @@ static int withdraw(struct request *r)
             "withdraw needs a source, and a command's id, topic and mark");
     if (result < 0 || (result = postbag__withdraw(r->dest.db, &w)) < 0)
         return result;
-    (void)snprintf(r->reply, r->size, "{\"command\":\"%s\"}", replies[result]);
+    (void)snprintf(r->reply, r->size, "{\"command\":%s}", replies[result]);
     return POSTBAG_OK;
 }
 

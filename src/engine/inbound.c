@@ -75,7 +75,7 @@ int64_t postbag__inbound_deadline(const struct inbound *in)
     if (!in->ctx->lease->is_owner)
         return at;
     if (in->ops != NULL)
-        at = earlier(at, in->replies.next_us);
+        at = earlier(at, earlier(in->replies.next_us, in->actions.next_us));
     return earlier(at, postbag__link_deadline(&in->connection->link));
 }
 

@@ -15,6 +15,7 @@
 #include "engine/live.h"
 #include "engine/redelivery.h"
 #include "engine/values.h"
+#include "inbox/actions/actions.h"
 #include "inbox/mark.h"
 #include "inbox/polling.h"
 #include "inbox/qos0_queue.h"
@@ -22,6 +23,7 @@
 #include "inbox/session.h"
 #include "inbox/two_answers.h"
 #include "inbox/worker_pool.h"
+#include "maintenance/witness.h"
 
 struct inbound;
 
@@ -51,7 +53,9 @@ struct inbound {
     struct connection *connection;
     const struct consumers *consumers;
     struct values *values; /* checks each command for an echo */
+    struct file_witness *witness;
     struct session session;
+    struct action_watch actions;
     struct inbox_run run;
     struct polling polling;
     struct redelivery redelivery;
@@ -82,7 +86,8 @@ void postbag__inbound_poll(struct inbound *in, int64_t now_us);
 void postbag__inbound_flush(struct inbound *in, int64_t now_us);
 /* Moves waiting replies from the inbox to the outbox.  A reply waits in the inbox
  * if the outbox had no room for it.  Does nothing unless this engine holds the
- * lease.  Returns the number of moved replies, or an error. */
+ * lease.  It first does the relay's work for actions, which can add such replies.
+ * Returns the number of moved replies, or an error. */
 POSTBAG_CHECK int postbag__inbound_queue_replies(
     struct inbound *in, int64_t now_us, int did_change);
 int64_t postbag__inbound_deadline(const struct inbound *in);

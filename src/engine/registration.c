@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /* postbag_on and related functions.  They have their own file, so that only a
  * program that calls one of them links the inbox code. */
+#include "engine/registration.h"
+
+#include <assert.h>
+
 #include "base/abi.h"
 #include "engine/postbag.h"
 #include "engine/reception.h"
+#include "inbox/actions/actions.h"
 #include "postbag/inbox.h"
 
 static int add_consumer(struct postbag *p, const struct consumer *one)
@@ -45,6 +50,36 @@ int postbag_on_slow(struct postbag *p, const char *consumer, const char *filter,
     if (p == NULL || slow == NULL || handler == NULL)
         return POSTBAG_EINVAL;
     return add_consumer(p, &one);
+}
+
+int postbag_on_action(
+    struct postbag *p, const char *name, const struct postbag_action *action)
+{
+    struct postbag_action mine;
+
+    if (p == NULL || name == NULL || action == NULL)
+        return POSTBAG_EINVAL;
+    if (p->is_prepared)
+        return POSTBAG_ESTATE;
+    int err = postbag__adopt(&mine, sizeof(mine), action);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__reception_install(&p->engine.inbound);
+    err = postbag__actions_add(
+        &p->consumers.actions, &p->engine.db, p->config.port, name, &mine);
+    if (err != POSTBAG_OK)
+        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "%s",
+            p->engine.db.fault.text);
+    return err;
+}
+
+void postbag__on_program(
+    struct postbag *p, const char *consumer, int (*was_stopped)(void *ctx))
+{
+    struct consumer *who = postbag__consumers_find(&p->consumers, consumer);
+
+    assert(who != NULL && who->slow != NULL && !p->is_prepared);
+    who->was_stopped = was_stopped;
 }
 
 size_t postbag_consumer_count(const struct postbag *p)

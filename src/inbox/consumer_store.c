@@ -39,7 +39,7 @@ static const char *kind_of(const struct consumer *who)
 {
     if (who->handler == NULL)
         return "pull";
-    return who->has_outside_effect ? "exec" : "handler";
+    return who->slow != NULL ? "exec" : "handler";
 }
 
 /* A program that pulls commands by plain SQL reads the table of origins, also while
@@ -57,6 +57,32 @@ static int prepare_pulling(struct lease *lease, const struct consumers *c)
                ? postbag__lease_end(
                      lease, postbag__exec(lease->db, CREATE_INBOX_ORIGIN))
                : err;
+}
+
+/* A removed consumer keeps its row, because its dead commands stay too. */
+static int save_once(
+    struct lease *lease, const struct consumers *c, const struct consumer *who)
+{
+    struct db *db = lease->db;
+    int is_once = consumer_acts_once(c, who);
+    int was_once =
+        !postbag__has_column(db, "inbox_once", "consumer")
+            ? 0
+            : SQL_FIND(db, "SELECT 1 FROM main.inbox_once WHERE consumer = ?1",
+                  SQL_TEXT(who->name));
+
+    if (was_once < 0 || was_once == is_once)
+        return was_once < 0 ? was_once : POSTBAG_OK;
+    int err = postbag__lease_begin(lease, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__exec(db, CREATE_INBOX_ONCE);
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db,
+            is_once ? "INSERT INTO main.inbox_once VALUES (?1)"
+                    : "DELETE FROM main.inbox_once WHERE consumer = ?1",
+            SQL_TEXT(who->name));
+    return postbag__lease_end(lease, err);
 }
 
 int postbag__consumers_save(struct lease *lease, const struct consumers *c)
@@ -77,6 +103,8 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
     for (size_t i = 0; i < c->count; i++)
         postbag__jsonobject_add(&kinds, c->list[i].name, kind_of(&c->list[i]));
     err = save_if_changed(lease, META_CONSUMERS, &kinds);
+    for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++)
+        err = save_once(lease, c, &c->list[i]);
     return err == POSTBAG_OK ? prepare_pulling(lease, c) : err;
 }
 

@@ -2,7 +2,8 @@
 /*
  * Saves each consumer's name, kind and reply_priority in outbox_meta.  With the
  * saved names, another process can distinguish a mistyped name from the name of a
- * consumer that has had no command yet.
+ * consumer that has had no command yet.  The kind `exec` stands for any slow part.  The
+ * table inbox_once names the consumers whose slow part has only one attempt.
  */
 #ifndef POSTBAG_SRC_CONSUMER_STORE_H
 #define POSTBAG_SRC_CONSUMER_STORE_H

@@ -49,6 +49,10 @@ struct consumer {
     int has_outside_effect, yield_to_narrower;
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);
+    /* Set if `slow` runs a program; see engine/registration.h. */
+    int (*was_stopped)(void *ctx);
+    /* Set if this is no subscriber, but the worker of an action. */
+    struct action *action;
 };
 
 /* The list of consumers.  A struct of all zeros is an empty list.  Consumers
@@ -58,7 +62,17 @@ struct consumers {
     size_t count;
     struct order_rules versions;           /* default rules for new consumers */
     const struct postbag_profile *profile; /* of the broker; may be NULL */
+    uint32_t max_attempts;                 /* the option; 0 if it is unset */
+    struct actions *actions; /* NULL if there are none; see actions/actions.h */
 };
+
+/* Returns 1 if the consumer has a slow part that may run only once for a command. */
+static inline int consumer_acts_once(
+    const struct consumers *c, const struct consumer *who)
+{
+    return who->slow != NULL &&
+           (who->max_attempts != 0 ? who->max_attempts : c->max_attempts) == 1;
+}
 
 /* Add a consumer, and copy its name and filter.  Returns OK, EINVAL (also for a
  * duplicate name) or ENOMEM.  *why describes an error; why may be NULL. */
@@ -86,6 +100,7 @@ const char *postbag__consumers_subscription(
 /* Returns an array of c->count filters for a transport's subscribe, or NULL if
  * out of memory.  The caller frees the array, but the strings are borrowed. */
 const char **postbag__consumers_filters(const struct consumers *c);
+/* Leaves c->actions to the caller. */
 void postbag__consumers_free(struct consumers *c);
 
 #endif

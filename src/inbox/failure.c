@@ -3,8 +3,10 @@
 #include "inbox/failure.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "base/error.h"
+#include "inbox/actions/actions.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_store.h"
 #include "schema/restored.h"
@@ -46,13 +48,13 @@
     "  OR other.attempts > 0 AND NOT " has_denial "))"
 
 /* clang-format off */
-#define SELECT_OTHER_ANSWERER(has_denial) \
+#define SELECT_OTHER(condition) \
     POSTBAG__INBOX_CONSUMERS \
     " SELECT 1 FROM main.inbox own CROSS JOIN main.inbox other" \
     " WHERE own.arrival = ?1 AND other.arrival IN (" \
     "  SELECT other.arrival FROM main.inbox other WHERE " IS_COPY " UNION ALL" \
     "  SELECT other.arrival FROM c CROSS JOIN main.inbox other ON " HAS_SAME_ID ")" \
-    " AND " IS_ANSWERER(has_denial)
+    " AND " condition
 /* clang-format on */
 
 /* Returns 1 if another consumer is to answer for the command, 0, or an error. */
@@ -61,9 +63,22 @@ static int has_other_answerer(struct db *db, int64_t arrival)
     int has_replies = postbag__has_column(db, "inbox_dead_reply", "status");
 
     return SQL_FIND(db,
-        has_replies ? SELECT_OTHER_ANSWERER(HAS_DENIAL)
-                    : SELECT_OTHER_ANSWERER("0"),
+        has_replies ? SELECT_OTHER(IS_ANSWERER(HAS_DENIAL))
+                    : SELECT_OTHER(IS_ANSWERER("0")),
         SQL_INT(arrival));
+}
+
+int postbag__is_left_to_action(
+    struct db *db, const char *consumer, int64_t arrival)
+{
+    if (!has_action_table(db) ||
+        (consumer != NULL && strcmp(consumer, ACTION_CONSUMER) == 0))
+        return 0;
+    /* This spares a gateway without actions the large statement. */
+    int found = SQL_FIND(db, "SELECT 1 FROM main.inbox_action");
+    return found != 1 ? found
+                      : SQL_FIND(db, SELECT_OTHER(ACTION_HAS_ROW("other")),
+                            SQL_INT(arrival));
 }
 
 /* A command whose row is gone may have had any number of attempts.  Invalid headers stay

@@ -8,10 +8,13 @@
  *   header would not do, because a repeated reply has only the status and the reason.
  *   A restore may have erased such an attempt (schema/restored.h).
  * - Otherwise the reply is withheld if another consumer is to answer for the command.
- *   That is one with an outside effect, such as a program, which has its own copy.  If
+ *   That is one with an outside effect, a program or slow part, which has its own copy.  If
  *   the failed consumer has an outside effect too, it yields only while the other one
  *   may act, or has acted.  Every consumer yields like that to a removed one, whose kind
  *   is no longer known.
+ *
+ * An action alone answers for its command.  Another consumer's reply, be it a success or a
+ * failure, is neither sent nor stored, so that no earlier release sends it either.
  */
 #ifndef POSTBAG_SRC_INBOX_FAILURE_H
 #define POSTBAG_SRC_INBOX_FAILURE_H
@@ -42,5 +45,10 @@ struct failure {
  */
 POSTBAG_CHECK int postbag__failure_judge(struct db *db, int64_t arrival,
     const char *headers, int64_t harmless, struct failure *out);
+
+/* Returns 1 if the row `arrival` of `consumer` is a copy of an action's command, 0, or an
+ * error. */
+POSTBAG_CHECK int postbag__is_left_to_action(
+    struct db *db, const char *consumer, int64_t arrival);
 
 #endif

@@ -41,6 +41,10 @@ static inline const char *inbox_error_shown(const char *error)
 
 #define INBOX_UNSTARTED "no attempt has started: "
 
+/* No code reads these two. */
+#define INBOX_RESTORED "the database was restored"
+#define INBOX_ACTION_INTERRUPTED "the action was interrupted"
+
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
 

@@ -11,9 +11,11 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Both functions below set *count_out to the number of commands that they changed.
+/* The functions below set *count_out to the number of commands that they changed.
  * A count of zero is not an error. */
 
+/* Unless `which` names a command, this leaves out those that may run only once, since
+ * their senders may have replaced or refunded them. */
 POSTBAG_CHECK int postbag__inbox_requeue(struct db *db,
     const struct postbag_inbox_choice *which, int64_t *count_out);
 /* Discards up to INBOX_DISCARD_ROWS commands, so that the transaction stays short. */
@@ -21,5 +23,8 @@ enum { INBOX_DISCARD_ROWS = 256 };
 POSTBAG_CHECK int postbag__inbox_discard(struct db *db,
     const struct postbag_inbox_choice *which, const struct moment *now,
     int64_t *count_out);
+/* This one only counts: the dead commands that a requeue of `which` leaves out. */
+POSTBAG_CHECK int postbag__inbox_count_once(struct db *db,
+    const struct postbag_inbox_choice *which, int64_t *count_out);
 
 #endif

@@ -133,15 +133,14 @@ int postbag__kept_add(struct postbag_writer *w,
  * that contains JSON.  But json_object would store the result of json_patch as
  * a nested object.  So the query concatenates that result with '', which turns
  * it into plain text. */
-int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
-    const char *status, const char *reason)
+int postbag__kept_add_failure(struct db *db, const struct inbox_now *now,
+    int64_t arrival, const char *status, const char *reason)
 {
-    struct moment now = postbag__moment_now(w->port, w->boot);
-    int err = postbag__exec(&w->db, CREATE_INBOX_REPLY);
+    int err = postbag__exec(db, CREATE_INBOX_REPLY);
 
     if (err != POSTBAG_OK)
         return err;
-    return SQL_RUN(&w->db,
+    return SQL_RUN(db,
         "INSERT INTO main.inbox_reply(total, arrival, consumer, id,"
         " response_topic, correlation_data, headers, status, kept_ms, boot,"
         " mono_ms, reply, payload) SELECT " KEPT_TOTAL
@@ -150,9 +149,16 @@ int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
         " json_object('headers', '' ||"
         "  json_patch('{}', json_object('reason', nullif(?6, '')))), ''"
         " FROM main.inbox WHERE arrival = ?1 AND response_topic NOT NULL",
-        SQL_INT(arrival), SQL_TEXT(status), SQL_INT(now.wall_ms),
-        SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms),
-        SQL_TEXT(reason));
+        SQL_INT(arrival), SQL_TEXT(status), SQL_INT(now->wall_ms),
+        SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms), SQL_TEXT(reason));
+}
+
+int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
+    const char *status, const char *reason)
+{
+    struct inbox_now now = postbag__inbox_now(w->port, w->boot);
+
+    return postbag__kept_add_failure(&w->db, &now, arrival, status, reason);
 }
 
 int postbag__kept_delete(struct db *db, int64_t n)
@@ -203,7 +209,7 @@ static int find_dead(
     if (postbag__col_copy(&out->row, 1, out->id.b, sizeof(out->id.b)))
         out->message.id = &out->id;
     out->message.headers = postbag__col_text(&out->row, 0);
-    out->dead_arrival = postbag__col_i64(&out->row, 2);
+    out->command.arrival = out->dead_arrival = postbag__col_i64(&out->row, 2);
     return 1;
 }
 
@@ -214,7 +220,7 @@ int postbag__reply_find(
 
     memset(out, 0, sizeof(*out));
     err = SQL_SELECT(db, &out->row,
-        "SELECT result" FIELDS
+        "SELECT result" FIELDS ", arrival"
         " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
         " AND state = 'done' AND (result IS NOT NULL AND typeof(reply) = 'text'"
         " AND json_valid(reply) OR " INBOX_HAS_LOST_REPLY ")",
@@ -222,8 +228,10 @@ int postbag__reply_find(
     if (err == 1 && postbag__col_is_null(&out->row, 0))
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "the stored reply was deleted when the disk was full");
-    if (err == 1)
+    if (err == 1) {
         read_message(out);
+        out->command.arrival = postbag__col_i64(&out->row, 12);
+    }
     return err == 0 ? find_dead(db, a, out) : err;
 }
 

@@ -46,7 +46,8 @@ struct reply_row {
     struct postbag_id id;
     /* For the stored reply of a dead command, its arrival number.  Otherwise 0. */
     int64_t dead_arrival;
-    /* The fields below are set only for a reply from table inbox_reply. */
+    /* The fields below are set only for a reply from table inbox_reply, except for
+     * command.arrival. */
     int64_t n;
     struct postbag_command command;
     /* The value for the reply's header `status`.  It is set only by
@@ -83,6 +84,10 @@ POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
  * engine moves the reply to the outbox. */
 POSTBAG_CHECK int postbag__kept_add_dead(struct postbag_writer *w,
     int64_t arrival, const char *status, const char *reason);
+/* The same for a connection without a writer. */
+POSTBAG_CHECK int postbag__kept_add_failure(struct db *db,
+    const struct inbox_now *now, int64_t arrival, const char *status,
+    const char *reason);
 POSTBAG_CHECK int postbag__kept_delete(struct db *db, int64_t n);
 
 /* If the reply's priority is 0, sets it to the consumer's reply_priority. */

@@ -5,18 +5,27 @@
 #include <assert.h>
 
 #include "db/db.h"
+#include "inbox/actions/actions.h"
 #include "inbox/duplicates.h"
 #include "inbox/failure.h"
 #include "inbox/inbox_errors.h"
 #include "inbox/reply_store.h"
 
-/* ACTED is the success of an action at most once, and BEGUN a failure that may have had
+/* ACTED is the success of a slow part with one attempt, and BEGUN a failure that may have had
  * an effect. */
 enum { DONE = 1, EXPIRED = 2, FAILED = 4, BEGUN = 8, ACTED = 16 };
 
-static int is_action(const struct consumer *who)
+/* Returns 1 if the row's attempts have only changed the database, 0, or an error. */
+static int is_plain(struct db *db, const struct consumer *who, int64_t arrival)
 {
-    return who != NULL && who->has_outside_effect && who->max_attempts == 1;
+    if (who == NULL || who->handler == NULL || who->slow != NULL)
+        return 0;
+    if (!has_action_table(db))
+        return 1;
+    return SQL_FIND(db,
+        "SELECT 1 FROM main.inbox i WHERE arrival = ?1"
+        " AND NOT " ACTION_HAS_ROW("i"),
+        SQL_INT(arrival));
 }
 
 /* Adds the ending of a row that has failed or expired, as `ending` says.  Returns 1 if
@@ -25,15 +34,15 @@ static int is_action(const struct consumer *who)
 static int add_failure(struct db *db, const struct consumer *who,
     int64_t arrival, unsigned ending, unsigned *endings)
 {
-    int is_plain = who != NULL && who->handler != NULL && who->slow == NULL;
     struct failure f;
     int is_silent = postbag__reply_is_missing(db, arrival);
-
-    if (is_silent < 0)
-        return is_silent;
     /* A reply that is stored says for itself whether the work had begun. */
-    int err = postbag__failure_judge(db, arrival, NULL,
-        is_plain || !is_silent ? FAILURE_ALL_HARMLESS : 0, &f);
+    int is_harmless = is_silent == 1 ? is_plain(db, who, arrival) : 1;
+
+    if (is_silent < 0 || is_harmless < 0)
+        return is_silent < 0 ? is_silent : is_harmless;
+    int err = postbag__failure_judge(
+        db, arrival, NULL, is_harmless ? FAILURE_ALL_HARMLESS : 0, &f);
     postbag__finish(&f.row);
     *endings |= f.has_begun ? BEGUN : ending;
     return err != POSTBAG_OK ? err : is_silent || f.is_withheld;
@@ -73,7 +82,9 @@ int postbag__silence_find(struct db *db, const struct consumers *consumers,
                 postbag__col_i64(&s, 3) ? EXPIRED : FAILED, endings);
         } else {
             is_silent = postbag__reply_is_missing(db, arrival);
-            *endings |= is_action(who) ? ACTED : DONE;
+            *endings |= who != NULL && consumer_acts_once(consumers, who)
+                            ? ACTED
+                            : DONE;
         }
     }
     postbag__finish(&s);

@@ -36,8 +36,8 @@ static int warn_of_pair(
         " AND " IS_ANSWERED("a", "?5") " AND " IS_ANSWERED("b", "?7"),
         SQL_TEXT(a->name), SQL_TEXT(b->name), SQL_INT(t->from),
         SQL_INT((int64_t)t->consumers->count - 1),
-        SQL_INT(t->reply_dead && !b->has_outside_effect), SQL_INT(NEWEST_ROWS),
-        SQL_INT(t->reply_dead && !a->has_outside_effect));
+        SQL_INT(t->reply_dead && b->slow == NULL), SQL_INT(NEWEST_ROWS),
+        SQL_INT(t->reply_dead && a->slow == NULL));
 
     if (found == 1) {
         postbag__printable(topic, sizeof(topic), postbag__col_string(&s, 0));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/topicfilter.h"
+#include "inbox/actions/actions.h"
 #include "inbox/consumer_store.h"
 #include "inbox/identity/identity.h"
 #include "inbox/inbox_errors.h"
@@ -41,6 +42,22 @@ static int check_absent(struct db *db, const struct withdrawal *w)
         "  AND NOT " IS_WITHDRAWN ")",
         SQL_TEXT(w->json), SQL_TEXT(w->source)), WITHDRAWAL_STORED);
     /* clang-format on */
+}
+
+/* Refines the verdict WITHDRAWAL_STORED. */
+static int check_running(struct db *db, const struct withdrawal *w)
+{
+    int64_t arrival = 0;
+    /* clang-format off */
+    int found = SQL_FIND(db,
+        "SELECT arrival FROM main.inbox WHERE consumer = '" ACTION_CONSUMER "'"
+        " AND source = ?2 AND id = " GIVEN("id"),
+        SQL_TEXT(w->json), SQL_TEXT(w->source), SQL_TO(&arrival));
+    /* clang-format on */
+
+    if (found == 1)
+        found = postbag__action_is_running(db, arrival);
+    return found < 0 ? found : found ? WITHDRAWAL_RUNNING : WITHDRAWAL_STORED;
 }
 
 static int check_mark(
@@ -166,6 +183,8 @@ int postbag__withdraw(struct db *db, const struct withdrawal *w)
     if (verdict != POSTBAG_OK)
         return verdict;
     verdict = check_absent(db, w);
+    if (verdict == WITHDRAWAL_STORED)
+        verdict = check_running(db, w);
     if (verdict == WITHDRAWAL_DONE)
         verdict = check_mark(db, w, &since);
     if (verdict == WITHDRAWAL_DONE)

@@ -44,6 +44,7 @@
 enum withdrawal_verdict {
     WITHDRAWAL_DONE,
     WITHDRAWAL_STORED,   /* the command has arrived */
+    WITHDRAWAL_RUNNING,  /* and its action is running */
     WITHDRAWAL_CHANGED,  /* step 1 has failed */
     WITHDRAWAL_PRUNED,   /* step 2 has failed */
     WITHDRAWAL_UNCERTAIN /* the command may have another id, or no row */

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/side_file.h"
+#include "inbox/actions/actions.h"
 #include "schema/meta_keys.h"
 #include "schema/restored.h"
 
@@ -20,24 +21,28 @@ static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 /* ---- the witness file's format ---- */
 
 /* Formats the text of <db>-witness.  That file is written without a sync, so the
- * line "end" lets a reader check that it is complete.  The progress comes after
- * that line, where release 0.11.0 ignores it. */
+ * line "end" lets a reader check that it is complete.  Newer values come after
+ * that line, where earlier releases ignore them. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
 {
     char stream[33];
     char machine[33];
     char progress[32] = "";
+    char runs[32] = "";
 
-    if (n->progress != 0)
+    if (n->progress != 0 || n->runs != 0)
         (void)snprintf(progress, sizeof(progress), "progress=%016" PRIx64 "\n",
             (uint64_t)n->progress);
+    if (n->runs != 0)
+        (void)snprintf(
+            runs, sizeof(runs), "runs=%016" PRIx64 "\n", (uint64_t)n->runs);
     (void)postbag__hex_encode(stream, n->stream, sizeof(n->stream));
     (void)postbag__hex_encode(machine, n->machine, sizeof(n->machine));
     return (size_t)snprintf(out, WITNESS_NOTE_BYTES,
         "stream=%s\nmachine=%s\nfile=%016" PRIx64 "\npath=%016" PRIx64
-        "\nnewest=%016" PRIx64 "\nend\n%s",
-        stream, machine, n->file, n->path, (uint64_t)n->newest, progress);
+        "\nnewest=%016" PRIx64 "\nend\n%s%s",
+        stream, machine, n->file, n->path, (uint64_t)n->newest, progress, runs);
 }
 
 /* Read `prefix` and then `count` bytes in hex.  Returns 0 on a mismatch. */
@@ -69,6 +74,7 @@ int postbag__witness_parse(const char *text, struct witness_note *out)
 {
     uint64_t newest = 0;
     uint64_t progress = 0;
+    uint64_t runs = 0;
     int is_whole;
 
     memset(out, 0, sizeof(*out));
@@ -81,6 +87,8 @@ int postbag__witness_parse(const char *text, struct witness_note *out)
     out->newest = (int64_t)newest;
     if (is_whole && take_number(&text, "\nend\nprogress=", &progress))
         out->progress = (int64_t)progress;
+    if (is_whole && take_number(&text, "\nruns=", &runs))
+        out->runs = (int64_t)runs;
     return is_whole ? POSTBAG_OK : POSTBAG_EINVAL;
 }
 
@@ -175,29 +183,33 @@ static int read_current(struct file_witness *w)
     return POSTBAG_OK;
 }
 
-/* Reads the inbox's progress into w->progress.  If that has gone back, the commands are
- * noted as restored.
- *
- * The low bits count the commands that have ended.  Only a requeue lowers that count,
- * and it raises the high bits. */
+/* Reads the inbox's progress and the actions' attempts into *w.  If either has gone back,
+ * the commands are noted as restored. */
 static int check_progress(struct file_witness *w)
 {
     int64_t progress = 0;
-    int found = SQL_FIND(w->db,
-        "SELECT (ifnull((SELECT value FROM outbox_meta"
-        "  WHERE key = '" META_INBOX_REPAIRS "'), 0) << 36)"
-        " + ifnull((SELECT max(arrival) FROM inbox), 0) - open_rows"
-        " FROM inbox_sum",
-        SQL_TO(&progress));
+    int64_t runs = 0;
+    int found = SQL_FIND(w->db, SELECT_INBOX_PROGRESS, SQL_TO(&progress));
 
+    if (found == 1 && has_action_table(w->db))
+        found = SQL_FIND(
+            w->db, "SELECT sum(runs) FROM inbox_action", SQL_TO(&runs));
     /* A damaged inbox must not keep the relay from sending. */
     if (found != 1)
         return found == POSTBAG_ECORRUPT ? POSTBAG_OK : found;
-    int err =
-        progress < w->progress ? postbag__restored_note(w->db) : POSTBAG_OK;
-    if (err == POSTBAG_OK)
+    int err = progress < w->progress || runs < w->runs
+                  ? postbag__restored_note(w->db)
+                  : POSTBAG_OK;
+    if (err == POSTBAG_OK) {
         w->progress = progress;
+        w->runs = runs;
+    }
     return err;
+}
+
+int postbag__witness_check_progress(struct file_witness *w)
+{
+    return w->db == NULL ? POSTBAG_OK : check_progress(w);
 }
 
 /* ---- what the database and the witness file have recorded ---- */
@@ -342,6 +354,7 @@ static int compare(struct file_witness *w)
             err = is_stale == 1 ? update_record(w, note, &verdict) : is_stale;
     }
     w->progress = note != NULL ? note->progress : 0;
+    w->runs = note != NULL ? note->runs : 0;
     if (err == POSTBAG_OK)
         err = check_progress(w);
     if (verdict > WITNESS_NEW)
@@ -435,11 +448,13 @@ void postbag__witness_step(
     if (w->path == NULL)
         return;
     watch_progress(w, newest, force);
-    if ((newest <= w->current.newest && w->progress == w->current.progress) ||
+    if ((newest <= w->current.newest && w->progress == w->current.progress &&
+            w->runs == w->current.runs) ||
         (now_us < w->next_us && !force))
         return;
     w->current.newest = greater(newest, w->current.newest);
     w->current.progress = w->progress;
+    w->current.runs = w->runs;
     w->next_us = now_us + every_us;
     err = write_note(w, &reason);
     if (err != POSTBAG_OK && !w->is_failure_logged)

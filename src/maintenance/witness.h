@@ -44,6 +44,7 @@ struct witness_note {
     int64_t newest;
     /* A number that rises whenever a command ends, or 0 if it is unknown. */
     int64_t progress;
+    int64_t runs; /* the attempts that actions have begun */
 };
 
 enum witness_verdict {
@@ -73,9 +74,9 @@ struct file_witness {
     /* Set if the check at opening found that the database had lost rows.  It is
      * cleared when that loss is reported. */
     int has_lost_rows;
-    /* The inbox's progress at the last reading, and the newest seq and the data version
-     * at the last step. */
-    int64_t progress, stepped_newest;
+    /* The note's last two values at the last reading, and the newest seq and the data
+     * version at the last step. */
+    int64_t progress, runs, stepped_newest;
     unsigned stepped_version;
 };
 
@@ -89,6 +90,8 @@ POSTBAG_CHECK int postbag__witness_open(struct file_witness *w, struct db *db,
  * lacks rows that the relay has seen. */
 POSTBAG_CHECK int postbag__witness_recheck(
     struct file_witness *w, int is_older);
+/* Compares the inbox's progress now, without waiting for a step. */
+POSTBAG_CHECK int postbag__witness_check_progress(struct file_witness *w);
 /* Returns 1 if the check at opening found that the database had lost rows.  Later
  * calls return 0, so that the loss is reported only once. */
 int postbag__witness_take_loss(struct file_witness *w);

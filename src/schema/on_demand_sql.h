@@ -76,6 +76,22 @@
     " arrival INTEGER NOT NULL, consumer TEXT NOT NULL, filter TEXT NOT NULL," \
     " keeps_ids INTEGER NOT NULL) STRICT"
 
+/* The clients have the same text. */
+#define CREATE_INBOX_ACTION \
+    "CREATE TABLE IF NOT EXISTS main.inbox_action(name TEXT PRIMARY KEY,\n" \
+    " is_registered INTEGER NOT NULL, checked_version INTEGER,\n" \
+    " runs INTEGER NOT NULL DEFAULT 0, arrival INTEGER, boot BLOB,\n" \
+    " mono_ms INTEGER) STRICT, WITHOUT ROWID"
+
+#define CREATE_INBOX_ONCE \
+    "CREATE TABLE IF NOT EXISTS main.inbox_once(consumer TEXT PRIMARY KEY)" \
+    " STRICT, WITHOUT ROWID"
+
+#define CREATE_INBOX_INTERRUPTION \
+    "CREATE TABLE IF NOT EXISTS main.inbox_interruption(" \
+    "arrival INTEGER PRIMARY KEY, attempts INTEGER NOT NULL," \
+    " runs INTEGER NOT NULL) STRICT"
+
 #define CREATE_INBOX_CONTENT \
     "CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4))"
 

@@ -2,7 +2,7 @@
 /*
  * Remembers which commands were in a database that may have gone back in time.  Such a
  * command may have run after the backup, whatever its row says.  So no reply may deny
- * it (inbox/failure.h).  Commands that arrive later are not affected.
+ * it (inbox/failure.h), and it does not run if it may run only once.  Commands that arrive later are not affected.
  *
  * Four facts show that a database may have gone back:
  * - It is older than its witness, or comes from elsewhere (maintenance/witness.h).
@@ -22,6 +22,14 @@
     "EXISTS (SELECT 1 FROM main.outbox_meta WHERE key = '" META_INBOX_RESTORED \
     "' AND value BETWEEN " arrival \
     " AND (SELECT max(arrival) FROM main.inbox))"
+
+/* A query for a number that only a restore lowers.  Its low bits count the commands that
+ * have ended.  Only a requeue lowers that count, and it raises the high bits. */
+#define SELECT_INBOX_PROGRESS \
+    "SELECT (ifnull((SELECT value FROM outbox_meta" \
+    "  WHERE key = '" META_INBOX_REPAIRS "'), 0) << 36)" \
+    " + ifnull((SELECT max(arrival) FROM inbox), 0) - open_rows FROM " \
+    "inbox_sum"
 
 /* Notes all commands that the inbox has now.  Uses a synced transaction of its own.
  * Writes nothing if the inbox is empty or unreadable. */

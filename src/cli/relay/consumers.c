@@ -18,6 +18,7 @@
 #include "common/flaw.h"
 #include "common/journal.h"
 #include "common/out.h"
+#include "engine/registration.h"
 #include "ini/command_line.h"
 #include "ini/consumer.h"
 #include "postbag/transport.h"
@@ -336,6 +337,13 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     return postbag_reject(cmd, h->output);
 }
 
+/* A service manager's stop can kill the program before the relay does. */
+static int was_stopped(void *ctx)
+{
+    (void)ctx;
+    return program_is_stop_pending();
+}
+
 static int try_lock(void *ctx)
 {
     struct exec_handler *h = ctx;
@@ -419,7 +427,8 @@ static int subscribe(
                   ? postbag_on_slow(p, s->name, keys->filter, run, reply, h)
                   : postbag_on(p, s->name, keys->filter, NULL, NULL);
 
-    if (h != NULL) {
+    if (h != NULL && err == POSTBAG_OK) {
+        postbag__on_program(p, s->name, was_stopped);
         options.slow_error = last_error;
         options.has_outside_effect = 1;
         options.try_lock = try_lock;

@@ -128,11 +128,8 @@ class Actions(MockRelay):
                          " WHERE id IN ('ok', 'value') ORDER BY n"),
             [("", '{"status":"done"}'), ('{"attempt":1}', None)])
         self.assertEqual(self.count("outbox"), 1)
-        # Only a failure that may have moved keeps the reply for a repeat.
-        self.assertEqual(
-            self.db.rows("SELECT id, attempts FROM inbox WHERE reply LIKE"
-                         " '%had begun%' ORDER BY arrival"),
-            [(id, 1) for id in cases if cases[id][1] == "failed"])
+        # The attempt shows the relay that a failure may have moved.
+        self.assertEqual(self.count("inbox WHERE attempts = 1"), 10)
         self.assertEqual(self.db.value("SELECT runs FROM inbox_action"), 10)
 
     def test_failure_of_record_never_denies_the_movement(self):
