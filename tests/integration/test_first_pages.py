@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Follows the manual's advice on stopping an action, on repeating a command,
-and on live values without C."""
+"""Follows the manual's advice on sending and stopping an action, on repeating
+a command, and on live values without C."""
 import contextlib
 import os
 import sqlite3
@@ -14,7 +14,9 @@ from test_pasted import ANSWERED, PYTHONPATH, WithBackEnd
 
 COMMANDS = pages.read("docs/commands.md")
 STOPPING = pages.section(COMMANDS, "### Stop an action")
-START, CANCEL, STOP = pages.blocks(STOPPING, "sh")[0].splitlines()
+STOP, = pages.blocks(STOPPING, "sh")
+SENDING = pages.only_block("docs/commands.md", "### Send an action", "sh")
+START = SENDING.splitlines()[0]
 PYTHON = "docs/guides/python.md"
 
 
@@ -53,35 +55,39 @@ class Stop(Case):
                              f" WHERE name = '{name}' AND {condition}"),
             f"{name} has {condition}")
 
-    def lose_start(self):
+    def lose_start(self, lines=START):
         """Without its deadline, only a cancel ends the start in time."""
+        self.type(lines.replace("--ttl 30s", "", 1))
+        self.wait_command("wash", "sends > 0")
+
+    def test_twelve_locks_pass_an_unanswered_wash(self):
+        self.start_relay("".join(
+            f"[consumer lock{n}]\nexec = echo ok\n"
+            f"filter = gw/gw1/cmd/unlock{n}\n" for n in range(1, 13)))
+        self.lose_start(SENDING)
+        for n in range(1, 13):
+            self.wait_command(f"unlock{n}", "state = 'answered'")
+        self.wait_command("wash", "state = 'waiting'")
+
+    def test_stop_passes_a_lost_start_and_names_it(self):
         self.take("stop")
-        self.type(START.replace("--ttl 30s", ""))
-        self.wait_command("start", "sends > 0")
-
-    def test_cancel_lets_the_stop_pass_a_lost_start(self):
-        self.lose_start()
-        self.type(f"{CANCEL}\n{STOP}")
-        self.wait_command("stop", "state = 'answered'")
-
-    def test_stop_waits_behind_a_lost_start_until_the_sql_cancels_it(self):
         self.lose_start()
         self.type(STOP)
+        self.wait_command(
+            "stop", "state = 'answered' AND json_extract(CAST(payload AS text),"
+            " '$.start') = (SELECT id FROM postbag_command"
+            " WHERE name = 'wash' AND state = 'waiting')")
+
+    def test_same_key_waits_behind_a_lost_start_until_the_sql_cancels_it(self):
+        self.take("stop")
+        self.lose_start()
+        self.type(STOP.replace("--key stop", "--key wash"))
         self.assertEqual(self.send("stop", "", "--key", "other")[0], ANSWERED)
-        self.wait_command("stop", "key = 'pump' AND sends = 0")
+        self.wait_command("stop", "key = 'wash' AND sends = 0")
         update, = (code for code in pages.quoted(pages.FENCE.sub("", STOPPING))
                    if code.startswith("UPDATE"))
         self.sql(update)
-        self.wait_command("stop", "key = 'pump' AND state = 'answered'")
-
-    def test_stop_is_sent_although_cancel_fails_for_an_answered_start(self):
-        self.take("+")
-        self.type(START)
-        self.wait_command("start", "state = 'answered'")
-        with self.assertRaises(subprocess.CalledProcessError):
-            self.type(CANCEL.partition("||")[0])
-        self.type(f"{CANCEL}\n{STOP}")
-        self.wait_command("stop", "state = 'answered'")
+        self.wait_command("stop", "key = 'wash' AND state = 'answered'")
 
 
 class Repeat(Case):

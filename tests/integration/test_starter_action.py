@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests the manual's shortest action at most once, beside a consumer that
-rejects it. The broker and the back end are real, and the lock is a mock."""
+"""Tests the manual's action, and its program at most once beside a consumer
+that rejects it. The broker and the back end are real; the lock is a mock."""
 import itertools
 import shutil
 import sys
@@ -12,10 +12,13 @@ import rig
 import test_starter_product as product
 from test_pasted import BACKEND, LINK, PYTHONPATH
 
-PAGE = "docs/commands.md", "### An action at most once"
+ACTION = pages.only_block("docs/commands.md", "## Actions", "c")
+SECTION = pages.only_block(
+    "docs/guides/programs.md", "## A program at most once", "ini")
+DRIVER = "int is_blocked(void) { return 0; }\n"
 # The starter's own handler does not know the action.
 ADDED = (("main.c", "/* Postbag calls this before it starts its threads. */",
-          pages.only_block(*PAGE, "c")),
+          ACTION + DRIVER),
          ("main.c", 'return err ? err : postbag_app_on(app, "commands"',
           "err = err ? err : add_unlock(app);\n"))
 PROGRAM = """#!/bin/sh
@@ -161,8 +164,7 @@ class Program(Case):
         self.file("unlock").chmod(0o755)
         with self.ini.open("a") as ini:
             ini.write(pages.edited(
-                pages.only_block(*PAGE, "ini"),
-                exec=f"env -C {self.folder} ./unlock"))
+                SECTION, exec=f"env -C {self.folder} ./unlock"))
         relay = self.relay()
         self.assertNotIn("warning", relay.err())
         self.launch(sys.executable,
