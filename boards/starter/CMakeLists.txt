@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 3.16...4.4)
 set(CMAKE_BUILD_TYPE MinSizeRel CACHE STRING "Build type")
 project(firmware C)
 

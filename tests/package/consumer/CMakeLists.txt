@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # POSTBAG_SOURCE: take the sources in; POSTBAG_URL: fetch them; else find the
 # installed package.
-cmake_minimum_required(VERSION 3.16...3.25)
+cmake_minimum_required(VERSION 3.16...4.4)
 project(consumer LANGUAGES C)
 # A parent's own macros must break neither Postbag's sources nor its headers.
 add_definitions(-DTHREADS -DDEBUG -DPROFILE=1 "-DPREFIX=\"/usr\"" -DVERSION=2)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # A C++ firmware that linked SQLite, OpenSSL and a vendor's library before Postbag.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 3.16...4.4)
 project(firmware)
 find_package(OpenSSL REQUIRED)
 find_package(postbag REQUIRED)
