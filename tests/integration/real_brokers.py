@@ -9,7 +9,7 @@ Each class has settings in MOCK that make fakebroker.py imitate that broker's
 refusals.  They assume that the topic "no" is forbidden.
 
 RabbitMQ comes from conda-forge and Aedes from npm.  They are installed into
-the folder POSTBAG_BUILD at their first use.  Aedes needs Node 20.
+the folder POSTBAG_BUILD at their first use.
 """
 import fcntl
 import glob

@@ -4,8 +4,7 @@ received from mosquitto.
 
 The SDK comes from npm, pinned by cloudevents/package-lock.json, into the build
 folder, and only if POSTBAG_FULL=1 or CI=true allows the network; else, and
-without node, the test is skipped.  9.0.0 is the newest that names Node 18,
-which is Debian 12's.
+without node, the test is skipped.
 """
 import json
 import os

@@ -80,7 +80,7 @@ class Tally(unittest.TestCase):
                       self.assert_tally("true", 1, "0 passed, 1 failed"))
 
     def test_ci_may_leave_a_case_only_to_a_gate_that_runs_its_test(self):
-        for why in ("runs with POSTBAG_FULL=1", "not in Debian 12: Node 20",
+        for why in ("runs with POSTBAG_FULL=1",
                     "release 0.1.0 is not in the git history"):
             source = PYTHON.format(SKIPS[0].replace("WHY", repr(why)), 2)
             self.ctest(sys.executable, "-c", source, name="cli_runs")

@@ -25,8 +25,8 @@ ALLOWED_IN_GATE = (
 )
 LONG = "runs with POSTBAG_FULL=1"
 # CI also allows these, but only in a test that the gate runs.  It may have a
-# shallow clone, and nothing but Debian's packages.
-LEFT_TO_GATE = (LONG, ".+ is not in the git history", "not in Debian 12: .+")
+# shallow clone.
+LEFT_TO_GATE = (LONG, ".+ is not in the git history")
 NO_REASON = "no reason given"
 
 

@@ -3,10 +3,7 @@
 The gateways run the settings examples, against two shared workers on
 PostgreSQL. A seeded random sequence changes settings, kills processes, and
 resets or restores databases. Another test uses the worker and clients of
-the last release, from the git history.
-
-The example for Node takes part if the clients' tests have installed its SQLite
-driver."""
+the last release, from the git history."""
 import contextlib
 import json
 import os
@@ -25,12 +22,11 @@ import rig
 import services
 import workers
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "clients"))
+import node_tools  # noqa: E402
+
 EXAMPLES = "boards/host/examples"
-MODULES = Path(os.environ["POSTBAG_BUILD"],
-               "../clients/node_tools/node_modules").resolve()
-# Another test may still be compiling the driver.
-DRIVER = MODULES / "better-sqlite3/build/Debug/better_sqlite3.node"
-KINDS = ("c", "py", "js" if DRIVER.exists() else "py")
+KINDS = ("c", "py", "js")
 CHANGES = 30
 
 
@@ -53,7 +49,8 @@ class Gateway:
              self.case.source / EXAMPLES / f"settings.{self.kind}", ini]]
         clients = {"PYTHONPATH": f"{self.case.source}/port/python",
                    "PATH": f"{Path(rig.COMMAND).parent}:{os.environ['PATH']}",
-                   "NODE_PATH": f"{self.case.source}/port/node:{MODULES}"}
+                   "NODE_PATH": f"{self.case.source}/port/node:"
+                                f"{node_tools.MODULES}"}
         self.running = [self.case.keep(rig.Process(
             self.case.folder, self.name, each, clients)) for each in programs]
 
@@ -236,4 +233,5 @@ class Mix(workers.Case):
 
 if __name__ == "__main__":
     rig.need("sqlite3")
+    node_tools.install()
     rig.main()

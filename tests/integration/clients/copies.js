@@ -21,8 +21,8 @@ let db, inbox, other, nativeBinding, held;
 // This is what two versions of the driver in node_modules amount to.
 function load() {
   nativeBinding = resolve("second.node");
-  fs.copyFileSync(require.resolve(
-    "better-sqlite3/build/Debug/better_sqlite3.node"), nativeBinding);
+  fs.copyFileSync(resolve(require.resolve("better-sqlite3"),
+    `../../prebuilds/linux-${process.arch}.node`), nativeBinding);
   new Database(":memory:", { nativeBinding }).close();
 }
 

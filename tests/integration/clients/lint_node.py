@@ -41,6 +41,14 @@ def eslint(folder):
     print(f"eslint: {len(paths)} files")
 
 
+def check_declarations(folder: Path) -> None:
+    """Compiles a TypeScript program against the package, as users get it."""
+    shutil.copytree(DECLARATIONS.parent, folder / "node_modules/postbag")
+    node_tools.run(MODULES / ".bin/tsc", "--ignoreConfig", "--strict",
+                   "--noEmit", "--module", "node16", "--types", "node",
+                   shutil.copy(HERE / "typed.mts", folder), cwd=folder)
+
+
 def main(folder):
     eslint(folder)
     (folder / "tsconfig.json").write_text(TSCONFIG)
@@ -54,6 +62,7 @@ def main(folder):
     if DECLARATIONS.read_text() != fresh:
         sys.exit(f"{DECLARATIONS} is stale: run {__file__} --write, with"
                  f" POSTBAG_BUILD={node_tools.FOLDER.parent}")
+    check_declarations(folder / "user")
 
 
 if __name__ == "__main__":

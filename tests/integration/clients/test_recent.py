@@ -16,14 +16,12 @@ import test_handlers
 import test_syncs
 from node_tools import FOLDER, HERE, run
 
-PACKAGES = ("nodejs>=22.16", "python>=3.12", "django>=5.1", "sqlalchemy>=2",
-            "alembic", "aiosqlite", "greenlet")
+PACKAGES = ("python>=3.12", "django>=5.1", "sqlalchemy>=2", "alembic",
+            "aiosqlite", "greenlet")
 PREFIX = Path(os.environ.get("POSTBAG_RECENT", FOLDER.parent / "recent"))
 
 
 class NodeSqlite(languages.Node):
-    PROGRAM = (PREFIX / "bin/node",)
-
     @classmethod
     def setUpClass(cls):
         cls.env = {"NODE_PATH": str(cls.CLIENT.parent),

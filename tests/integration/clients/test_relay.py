@@ -120,11 +120,11 @@ class WithRelay:
 
     def test_every_step_of_the_clients_guide_works(self):
         """The guide's `npm install` of better-sqlite3 is replaced, so that the
-        test uses the copy that is already compiled."""
+        test uses the copy that is already installed."""
         folder = os.path.join(self.folder, "guide")
         os.mkdir(folder)
         reader = Reader(folder, rig.COMMAND, {
-            "npm install better-sqlite3@12": "echo {} >package.json",
+            "npm install better-sqlite3": "echo {} >package.json",
         }, {"npm_config_offline": "true", "npm_config_audit": "false",
             "npm_config_legacy_peer_deps": "true",
             "npm_config_cache": f"{folder}/cache", "NODE_PATH": str(MODULES)})

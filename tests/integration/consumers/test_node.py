@@ -2,11 +2,9 @@
 """The consumer in JavaScript.
 
 What it needs comes from npm, pinned by node/package-lock.json, into the build
-folder.  better-sqlite3 is compiled there, without the optimisation that would
-take minutes.
+folder.
 """
 import os
-import re
 import shutil
 import subprocess
 
@@ -17,7 +15,6 @@ from test_sqlite import SqliteDatabase
 
 FOLDER = os.path.join(os.environ["POSTBAG_BUILD"], "consumer_node")
 FILES = ("package.json", "package-lock.json", ".npmrc")
-LEAST_NODE = 20
 
 
 class Node(SqliteDatabase, exchange.Exchange, proof.Proof, rig.Case):
@@ -61,24 +58,14 @@ def install():
     os.makedirs(FOLDER, exist_ok=True)
     for name in FILES:
         shutil.copy(os.path.join(proof.BACKEND, "node", name), FOLDER)
-    version = run("node", "--version").strip()
-    if int(re.match(r"v(\d+)", version)[1]) < LEAST_NODE:
-        proof.skip(f"not in Debian 12: Node {LEAST_NODE}, which better-sqlite3"
-                   f" needs; this is {version}")
     with open(os.path.join(FOLDER, FILES[1]), encoding="utf-8") as file:
-        wanted = version + file.read()
+        wanted = file.read()
     done = os.path.join(FOLDER, "installed")
     if os.path.exists(done):
         with open(done, encoding="utf-8") as file:
             if file.read() == wanted:
                 return
-    prefix = os.path.dirname(os.path.dirname(os.path.realpath(
-        shutil.which("node"))))
-    if os.path.exists(os.path.join(prefix, "include/node/node.h")):
-        os.environ["npm_config_nodedir"] = prefix
     run("npm", "ci", "--ignore-scripts")
-    run("npm", "explore", "better-sqlite3", "--", "node-gyp", "rebuild",
-        "--debug")
     with open(done, "w", encoding="utf-8") as file:
         file.write(wanted)
 

@@ -131,7 +131,7 @@ class Long(Guide):
             "-m venv": "-m venv --without-pip",
             "pip install": "pip install --no-index",
             "/var/run/postgresql": str(server.log.parent), "$(id -un)": "app",
-            "npm install --prefix red node-red@4 pg":
+            "npm install --prefix red node-red@5 pg":
                 f"mkdir red; ln -s {modules} red/node_modules",
             "kill $red": "true",
             **{port: str(harness.free_port()) for port in ("18080", "18880")}})

@@ -11,7 +11,7 @@ module.exports = [js.configs.recommended, {
     sourceType: "commonjs",
     globals: readonly(
       "AbortController", "AbortSignal", "Buffer", "TextDecoder", "__dirname",
-      "console", "performance", "process"),
+      "__filename", "console", "performance", "process"),
   },
 }, {
   files: ["**/*.mjs"],
