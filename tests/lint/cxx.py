@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: MIT
 """C++ finds each public function in the C libraries:  cxx.py CXX NM
 
-All headers in one unit, in C++11, 17 and 20, with warnings as errors, and what
-its object asks the linker for: a function outside of extern "C" has another
-name there.
+All headers in one unit, in C++11, 17, 20 and 23, with warnings as errors, and
+what its object asks the linker for: a function outside of extern "C" has
+another name there.
 """
 import os
 import re
@@ -61,7 +61,7 @@ class Cxx(unittest.TestCase):
                                  for symbol in symbols - names}
 
     def test_each_function_has_its_name_of_c(self):
-        for standard in ("c++11", "c++17", "c++20"):
+        for standard in ("c++11", "c++17", "c++20", "c++23"):
             with self.subTest(standard):
                 names, asked = self.asked_for(standard)
                 self.assertGreater(len(names), 50)

@@ -92,6 +92,10 @@ class Stranger(Case):
         subprocess.run(["tar", "-x"], input=archive, check=True, **options)
         with self.subTest("the demo"):
             self.call("./boards/host/demo", **options)
+        # The demo has used Debian's compiler, but the tests need a newer one.
+        options["env"]["PATH"] = ":".join(
+            [*(os.path.dirname(shutil.which(name)) for name in ("cc", "cmake")),
+             options["env"]["PATH"]])
         self.assertRegex(self.call("./tests/run", **options), ALL_PASSED)
 
 

@@ -47,7 +47,10 @@ class Commands(unittest.TestCase):
         for script in (DEMO, TESTS):
             shutil.copy(ROOT / script, self.root / script)
         self.mock("tests/support/install.sh")
-        self.mock("bin/cmake", 'echo "cmake $*"')
+        self.mock("bin/cmake", '[ "$1" != --version ] || set version 4.4.0\n'
+                  'echo "cmake $*"')
+        self.mock("bin/cc", "echo 16")
+        self.mock("bin/micromamba", "exit 1")
         self.mock("bin/ctest", "mosquitto -c none.conf")
         self.mock("bin/python3", f'exec "{sys.executable}" "$@"')
         self.preload("")
@@ -67,9 +70,9 @@ class Commands(unittest.TestCase):
             self.mock(f"build/{build}/bin/postbag",
                       f'LD_PRELOAD=./mock.so exec "{POSTBAG}" "$@"')
 
-    def failure(self, script, **env):
+    def failure(self, script, *words, **env):
         done = subprocess.run(
-            [self.root / script], text=True, check=False,
+            [self.root / script, *words], text=True, check=False,
             env={"PATH": f"{self.root}/bin:{PATH}",
                  "Python3_ROOT_DIR": str(self.root), **env},
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
@@ -92,6 +95,19 @@ class Commands(unittest.TestCase):
         self.assert_both_say("is Python 3.8.10", "newer Python")
         self.mock("bin/python3", "echo Python 3.10.12")
         self.assertIn("needs Python 3.11", self.failure(TESTS))
+
+    def test_old_compiler_and_cmake(self):
+        self.mock("bin/cc", "echo 12")
+        self.mock("bin/cmake", "echo cmake version 3.25.1")
+        output = self.failure(TESTS)
+        self.assertIn("GCC 16 or later, but found 12.", output)
+        self.assertIn("CMake 4.4 or later, but found 3.25.1.", output)
+
+    def test_only_the_longer_runs_need_node(self):
+        self.mock("bin/node", "echo v18.20.4")
+        self.assertNotIn("Node", self.failure(TESTS))
+        self.assertIn("Node 26 or later, but found 18.20.4.",
+                      self.failure(TESTS, "--full"))
 
     def test_old_paho(self):
         self.preload(MOCK_OLD_PAHO)

@@ -20,6 +20,7 @@
 # --no-install only lists what is missing and fails if anything is.  Used by
 # tests/run, .ci/run and the demo; apt-get with sudo if you are not root.  On a
 # system without apt, it names the missing programs, headers and modules.
+# tests/support/toolchain provides the tests' newer GCC, CMake and Node.
 set -euo pipefail
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
@@ -56,12 +57,6 @@ if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
     test+=(clang-format-14)
     full+=(clang-tidy-14)
 fi
-# Debian's, unless they are there from elsewhere.
-node=()
-command -v node >/dev/null || node+=(nodejs libnode-dev)
-command -v npm >/dev/null || node+=(npm)
-full+=("${node[@]}")
-bench+=("${node[@]}")
 
 usage() {
     echo "usage: install.sh [--no-install] JOB ... (its head lists them)" >&2

@@ -10,6 +10,11 @@ export Python3_ROOT_DIR=${Python3_ROOT_DIR:-/usr}
 # Debian keeps mosquitto and other tools outside an ordinary user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
+# tests/support/toolchain installs newer tools here if the machine lacks them.
+PATH=$PWD/build/toolchain/bin:$PATH
+[ ! -d build/toolchain/lib ] ||
+    export LD_LIBRARY_PATH=$PWD/build/toolchain/lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
+
 # build PRESET [TARGET [CMAKE-OPTION ...]]: warnings are errors by default.
 build() {
     local defines=(-DPOSTBAG_WERROR=ON "${@:3}")

@@ -18,7 +18,7 @@ declare -A program=(
     [procps]=ps [iproute2]=ip [nftables]=nft [e2fsprogs]=mkfs.ext4
     [btrfs-progs]=mkfs.btrfs
     [xfsprogs]=mkfs.xfs [util-linux]=unshare [systemd]=systemd-analyze
-    [abigail-tools]=abidiff [postgresql]=psql [nodejs]=node [golang-go]=go
+    [abigail-tools]=abidiff [postgresql]=psql [golang-go]=go
     [devscripts]=checkbashisms [tinyproxy-bin]=tinyproxy [opensc]=pkcs11-tool
     [softhsm2]=softhsm2-util [tpm2-tools]=tpm2_getcap [debhelper]=dh
     [dh-python]=dh_python3 [chromium-driver]=chromedriver

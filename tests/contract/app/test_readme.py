@@ -24,9 +24,9 @@ class Program(ForwardCase):
         lines = re.sub(r"(?s)/\*.*?\*/", "", CODE).splitlines()
         self.assertLessEqual(sum(bool(line.strip()) for line in lines), 30)
 
-    def test_example_compiles_as_cxx20(self):
+    def test_example_compiles_as_cxx23(self):
         subprocess.run(
-            [CXX, "-std=c++20", "-Wall", "-Wextra", "-Werror", "-fsyntax-only",
+            [CXX, "-std=c++23", "-Wall", "-Wextra", "-Werror", "-fsyntax-only",
              "-I", os.path.join(pages.ROOT, "include"), "-x", "c++", "-"],
             input=CODE, text=True, check=True)
 
