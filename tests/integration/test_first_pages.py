@@ -74,9 +74,9 @@ class Stop(Case):
         self.lose_start()
         self.type(STOP)
         self.wait_command(
-            "stop", "state = 'answered' AND json_extract(CAST(payload AS text),"
-            " '$.start') = (SELECT id FROM postbag_command"
-            " WHERE name = 'wash' AND state = 'waiting')")
+            "stop", "state = 'answered' AND (SELECT value FROM"
+            " json_each(CAST(payload AS text))) = (SELECT id"
+            " FROM postbag_command WHERE name = 'wash' AND state = 'waiting')")
 
     def test_same_key_waits_behind_a_lost_start_until_the_sql_cancels_it(self):
         self.take("stop")
