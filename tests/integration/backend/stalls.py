@@ -36,6 +36,7 @@ class Mode(enum.Enum):
     UP = enum.auto()
     STALLED = enum.auto()  # nothing passes, and neither side is told
     UNHEARD = enum.auto()  # only the gateway's messages are lost
+    DEAF = enum.auto()  # only the broker's messages are lost
 
 
 class Link(faultproxy.Proxy):
@@ -57,7 +58,8 @@ class Link(faultproxy.Proxy):
             self.requests += "/postbag/do/" in topic
             if "/cmd/" in topic:
                 self.copies.append(body)
-        return self.mode is Mode.STALLED
+        return self.mode is Mode.STALLED or (
+            self.mode is Mode.DEAF and first >> 4 == PUBLISH)
 
     def copies_of(self, command):
         return [each for each in self.copies if command.encode() in each]
