@@ -356,7 +356,9 @@ class Status(CliTest):
                           "due": 1, "deferred": 0, "done": 0, "dead": 2,
                           "expired": 1, "claimed": 0, "max_rows": 100000,
                           "bytes": 0, "max_bytes": 67108864, "kept_replies": 0,
-                          "kept_reply_age_ms": 0, "forgotten": 0})
+                          "kept_reply_age_ms": 0, "forgotten": 0,
+                          "running_actions": 0, "longest_action": None,
+                          "longest_action_ms": None})
         plain = self.ok("status", self.db)
         self.assertIn("2 dead (1 expired)", plain)
         self.assertNotIn("forgotten", plain)

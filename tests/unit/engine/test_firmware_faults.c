@@ -413,12 +413,21 @@ static void open_overlapping(struct engine_fixture *d, postbag_handler general)
 
 CASE(test_rejection_and_reply_to_one_command_warn_once)
 {
-    open_overlapping(d, reject);
+    open_firmware(d);
+    assert_ok(postbag_on(d->p, "general", "cmd/#", reject, d));
+    assert_ok(postbag_on(d->p, "special", "cmd/a", reply, d));
     command(d, "1");
     assert_int_equal(times_logged(BOTH), 1);
     command(d, "2");
     assert_int_equal(times_logged("both answered"), 1);
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox"), 4);
+}
+
+CASE(test_withheld_rejection_beside_a_slow_part_causes_no_warning)
+{
+    open_overlapping(d, reject);
+    command(d, "1");
+    assert_int_equal(times_logged("both answered"), 0);
 }
 
 CASE(test_two_replies_warn_although_the_consumers_identify_commands_differently)

@@ -462,15 +462,16 @@ CASE(test_older_command_requeued_during_the_slow_part_is_handled_first)
     slow.meanwhile = requeue_the_elder;
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(script.ran, 0);
+    world_pass_ms(w, WORLD_RETRY_BASE_MS);
     while (world_run_one(w))
         ;
     assert_string_equal(script.ids, "0 1 ");
     assert_int_equal(slow.ran, 3);
     /*
      * The slow part ran twice for command "1". Its first result was thrown away to
-     * let command "0" go first, so that run did not use an attempt.
+     * let command "0" go first.  A first attempt counts nevertheless.
      */
-    assert_int_equal(attempts(w), 1);
+    assert_int_equal(attempts(w), 2);
 }
 
 /* ---- crashes ----------------------------------------------------------- */
