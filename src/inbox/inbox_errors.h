@@ -53,7 +53,11 @@ static inline const char *inbox_error_shown(const char *error)
 #define INBOX_EXPIRED "expired"
 #define INBOX_COMMAND_EXPIRED \
     INBOX_EXPIRED ": it was valid for a shorter time than it waited"
-#define INBOX_HAS_EXPIRED "error GLOB '" INBOX_EXPIRED "*'"
+/* A handler's own error may begin with "expired" too, but it always counts an attempt.
+ * A program in plain SQL words the rest of the text itself. */
+#define INBOX_HAS_EXPIRED \
+    "(error = '" INBOX_COMMAND_EXPIRED "' OR error GLOB '" INBOX_EXPIRED \
+    "*' AND (attempts = 0 OR consumer GLOB 'forward/*'))"
 
 /* The error of a command without an id begins with this text.  A colon and the
  * reason may follow. */

@@ -227,7 +227,8 @@ static int take_one(void)
     if (err != SQLITE_OK || !is_there)
         return err;
     if (is_expired)
-        return give_up("expired", 0, "expired: it came too late");
+        return give_up("expired", 0,
+            "expired: it was valid for a shorter time than it waited");
     return settle(take(), attempts);
 }
 
