@@ -592,6 +592,15 @@ CREATE TABLE inbox_origin(arrival INTEGER,
    dest TEXT,
    PRIMARY KEY(arrival, id, dest)) STRICT, WITHOUT ROWID;
 
+-- Only with pulling
+
+CREATE TABLE inbox_fetch(consumer TEXT PRIMARY KEY,
+   dest TEXT NOT NULL,
+   epoch INTEGER NOT NULL,
+   boot BLOB NOT NULL,
+   token BLOB,
+   upto INTEGER) STRICT, WITHOUT ROWID;
+
 -- Only once a relay answers the requests of a server
 
 CREATE TABLE inbox_run(dest TEXT NOT NULL,

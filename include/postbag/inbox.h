@@ -299,13 +299,17 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  * - Crashes are not counted, so a command that crashes your program does so after
  *   every restart.  Prefer a handler, or count each attempt in advance with
  *   postbag_inbox_put_off().
- * - Outside a transaction this call takes no lock, so slow work can precede
+ * - Outside a transaction this call keeps no lock, so slow work can precede
  *   postbag_begin().  That work may then be repeated or wasted, because another
  *   process can take the same command or an operator can discard it.
  * - There is no notification: poll, or watch PRAGMA data_version.
  * - This call dead-letters and skips commands that are expired, damaged or part of
  *   a feedback loop (option inbox_loop_limit).  It uses your transaction for that.
  *   If none is open, it starts its own, and then blocks like postbag_begin().
+ * - An expired command gets the reply `expired` only if nothing has fetched it
+ *   (docs/guides/programs.md).  For that proof, poll outside a transaction.  The
+ *   call then records each fetch in an unsynced commit, for which it waits up to
+ *   50 ms.  It returns the command even if that commit fails.
  * @param out  its pointers are valid until the next call of this function for
  *             w, or postbag_writer_close()
  * @return POSTBAG_OK, ENOTFOUND (none is due), EINVAL, EVERSION, EBUSY, EIO,

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/db.h"
+#include "inbox/fetch_record.h"
 #include "schema/on_demand_sql.h"
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
@@ -50,13 +51,15 @@ static int prepare_pulling(struct lease *lease, const struct consumers *c)
 
     for (size_t i = 0; i < c->count; i++)
         pulls |= c->list[i].handler == NULL;
-    if (!pulls || postbag__has_column(lease->db, "inbox_origin", "dest"))
+    if (!pulls)
         return POSTBAG_OK;
     int err = postbag__lease_begin(lease, DB_NORMAL);
-    return err == POSTBAG_OK
-               ? postbag__lease_end(
-                     lease, postbag__exec(lease->db, CREATE_INBOX_ORIGIN))
-               : err;
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__exec(lease->db, CREATE_INBOX_ORIGIN);
+    if (err == POSTBAG_OK)
+        err = postbag__fetch_record_open(lease, c);
+    return postbag__lease_end(lease, err);
 }
 
 /* A removed consumer keeps its row, because its dead commands stay too. */

@@ -8,6 +8,7 @@
 #include "inbox/actions/actions.h"
 #include "inbox/duplicates.h"
 #include "inbox/failure.h"
+#include "inbox/fetch_record.h"
 #include "inbox/inbox_errors.h"
 #include "inbox/reply_store.h"
 
@@ -48,12 +49,28 @@ static int add_failure(struct db *db, const struct consumer *who,
     return err != POSTBAG_OK ? err : is_silent || f.is_withheld;
 }
 
+/* Returns the ending of a command that has expired without an attempt, or an error.
+ *
+ * A puller counts no attempt before it acts.  With reply_dead, the clients always report an
+ * expiry, and a puller does if it has a proof.  So silence then means that there is none. */
+static int ending_of_expired(struct db *db, const struct inbox_config *config,
+    const uint8_t *boot, const struct consumer *who, int64_t arrival)
+{
+    int is_silent = postbag__reply_is_missing(db, arrival);
+
+    if (is_silent != 1 || (who != NULL && who->handler != NULL))
+        return is_silent < 0 ? is_silent : EXPIRED;
+    if (config->reply_dead)
+        return BEGUN;
+    int verdict = postbag__fetch_record_judge(db, config->port, boot, arrival);
+    return verdict < 0 ? verdict : verdict == FETCH_POSSIBLE ? BEGUN : EXPIRED;
+}
+
 /* Reads the rows of all consumers, since one of another relay may still reply.  A done
- * row with an error was discarded or dropped.  A handler's own error may begin with
- * "expired" too, but then the command has an attempt. */
-int postbag__silence_find(struct db *db, const struct consumers *consumers,
-    const struct postbag_frame *f, const struct inbox_arrival *a,
-    unsigned *endings)
+ * row with an error was discarded or dropped. */
+int postbag__silence_find(struct db *db, const struct inbox_config *config,
+    const uint8_t *boot, const struct postbag_frame *f,
+    const struct inbox_arrival *a, unsigned *endings)
 {
     struct stmt s;
     int is_silent = 1;
@@ -74,17 +91,23 @@ int postbag__silence_find(struct db *db, const struct consumers *consumers,
 
     for (; found == 1 && is_silent == 1; found = postbag__row(&s)) {
         int64_t arrival = postbag__col_i64(&s, 0);
-        const struct consumer *who =
-            postbag__consumers_find(consumers, postbag__col_string(&s, 1));
+        const struct consumer *who = postbag__consumers_find(
+            config->consumers, postbag__col_string(&s, 1));
 
         if (postbag__col_i64(&s, 2)) {
-            is_silent = add_failure(db, who, arrival,
-                postbag__col_i64(&s, 3) ? EXPIRED : FAILED, endings);
+            int ending = postbag__col_i64(&s, 3)
+                             ? ending_of_expired(db, config, boot, who, arrival)
+                             : FAILED;
+
+            is_silent = ending < 0 ? ending
+                                   : add_failure(db, who, arrival,
+                                         (unsigned)ending, endings);
         } else {
             is_silent = postbag__reply_is_missing(db, arrival);
-            *endings |= who != NULL && consumer_acts_once(consumers, who)
-                            ? ACTED
-                            : DONE;
+            *endings |=
+                who != NULL && consumer_acts_once(config->consumers, who)
+                    ? ACTED
+                    : DONE;
         }
     }
     postbag__finish(&s);

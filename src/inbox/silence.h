@@ -9,7 +9,7 @@
 #ifndef POSTBAG_SRC_INBOX_SILENCE_H
 #define POSTBAG_SRC_INBOX_SILENCE_H
 
-#include "inbox/consumers.h"
+#include "inbox/inbox_config.h"
 #include "inbox/inbox_store.h"
 #include "postbag/transport.h"
 
@@ -17,8 +17,9 @@
  * is a set, and starts as 0.  Returns 1 if our back end has sent the frame, and every
  * consumer has ended the command without a reply.  Otherwise returns 0, or an error. */
 POSTBAG_CHECK int postbag__silence_find(struct db *db,
-    const struct consumers *consumers, const struct postbag_frame *f,
-    const struct inbox_arrival *a, unsigned *endings);
+    const struct inbox_config *config, const uint8_t *boot,
+    const struct postbag_frame *f, const struct inbox_arrival *a,
+    unsigned *endings);
 
 /* Returns the headers of the reply that reports these endings. */
 const char *postbag__silence_headers(unsigned endings);

@@ -56,6 +56,8 @@ struct postbag_writer {
     /* The positions at which the next pull resumes its search for a command.  NULL
      * before the first pull. */
     struct pull_bookmarks *bookmarks;
+    /* After a failure to start the record of fetches, the time of the next try. */
+    int64_t record_fetches_us;
     struct {
         /* The number of consecutive reads that found PRAGMA synchronous below FULL.
          * Each read is slow.  So once this number is high, the writer skips the

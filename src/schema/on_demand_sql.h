@@ -92,6 +92,11 @@
     "arrival INTEGER PRIMARY KEY, attempts INTEGER NOT NULL," \
     " runs INTEGER NOT NULL) STRICT"
 
+#define CREATE_INBOX_FETCH \
+    "CREATE TABLE IF NOT EXISTS main.inbox_fetch(consumer TEXT PRIMARY KEY," \
+    " dest TEXT NOT NULL, epoch INTEGER NOT NULL, boot BLOB NOT NULL," \
+    " token BLOB, upto INTEGER) STRICT, WITHOUT ROWID"
+
 #define CREATE_INBOX_CONTENT \
     "CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4))"
 

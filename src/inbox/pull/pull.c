@@ -23,9 +23,11 @@
 #include "db/db.h"
 #include "db/rest.h"
 #include "inbox/consumer_store.h"
+#include "inbox/fetch_record.h"
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
+#include "inbox/pull/fetches.h"
 #include "inbox/reply_store.h"
 #include "outbox/writer.h"
 #include "schema/meta_keys.h"
@@ -203,6 +205,17 @@ static int end_own(struct postbag_writer *w, int is_own, int err)
     return err;
 }
 
+/* The sender may refund on "expired", so that reply needs a proof. */
+static int reply_to_expired(struct postbag_writer *w, int64_t arrival)
+{
+    int verdict =
+        postbag__fetch_record_judge(&w->db, w->port, w->boot, arrival);
+
+    if (verdict != FETCH_EXCLUDED)
+        return verdict < 0 ? verdict : POSTBAG_OK;
+    return postbag__kept_add_dead(w, arrival, "expired", "");
+}
+
 static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
     const struct echo *echo)
 {
@@ -219,6 +232,8 @@ static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
     else
         err = postbag__inbox_dead(&w->db, row->arrival, &at, 0,
             is_loop ? POSTBAG__FEEDBACK_LOOP : INBOX_COMMAND_EXPIRED);
+    if (err == POSTBAG_OK && row->damage.text[0] == '\0' && !is_loop)
+        err = reply_to_expired(w, row->arrival);
     if (err == POSTBAG_OK)
         err = postbag__loops_note_finished(&w->db, echo, 0);
     err = end_own(w, is_own, err);
@@ -226,6 +241,34 @@ static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
         postbag__inbox_count_stale(w->shared, is_loop);
     /* ENOTFOUND: another process has finished the command meanwhile. */
     return err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err;
+}
+
+/* Copies the selected row to *out, and records the fetch.  Returns OK or an error.  Returns
+ * 1 if the command has expired or ended before the record, and must not be handed out. */
+static int take(struct postbag_writer *w, struct stmt *s,
+    const struct inbox_row *row, struct postbag_command *out)
+{
+    *out = postbag__inbox_command(row, now_of(w));
+    int result = postbag__command_copy(&w->pulled, out);
+
+    if (result != POSTBAG_OK)
+        return postbag__fail(&w->db.fault, result, "no memory for a command");
+    result = postbag__inbox_check_reply_room(&w->gauge.room);
+    postbag__finish(s);
+    if (result == POSTBAG_OK)
+        result = postbag__fetches_add(w, out->consumer, out->arrival);
+    if (result < 0)
+        return result;
+    struct inbox_now at = now_of(w);
+
+    if (postbag__inbox_is_expired(row, &at))
+        return 1;
+    if (result == 0)
+        return POSTBAG_OK;
+    result = SQL_FIND(&w->db,
+        "SELECT 1 FROM main.inbox WHERE arrival = ?1 AND state = 'due'",
+        SQL_INT(out->arrival));
+    return result < 0 ? result : result == 0;
 }
 
 /* Finds the next command to handle.  On the way, it dead-letters each command
@@ -250,12 +293,10 @@ static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
             return err;
         if (row.damage.text[0] == '\0' && !echo.is_over_budget &&
             !postbag__inbox_is_expired(&row, &at)) {
-            *out = postbag__inbox_command(&row, at);
-            err = postbag__command_copy(&w->pulled, out);
-            return err == POSTBAG_OK
-                       ? postbag__inbox_check_reply_room(&w->gauge.room)
-                       : postbag__fail(
-                             &w->db.fault, err, "no memory for a command");
+            err = take(w, s, &row, out);
+            if (err != 1)
+                return err;
+            continue;
         }
         postbag__finish(s);
         err = dead_letter(w, &row, &echo);
@@ -282,7 +323,9 @@ int postbag_inbox_next(
     if (err != POSTBAG_OK)
         return postbag__fail(
             &w->db.fault, err, "next: unsupported struct_size");
-    err = find(w, &selected, consumer, &found);
+    err = postbag__fetches_start(w, consumer);
+    if (err == POSTBAG_OK)
+        err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
     /* To detect feedback loops, we must know which messages are put while this
      * command is handled.  w->first_put holds the seq of the first one.

@@ -6,8 +6,9 @@
  *
  *   pull.c  postbag_inbox_next, postbag_inbox_done and postbag_inbox_put_off
  *   add.c   postbag_inbox_add, which stores a command that did not come by MQTT
+ *   fetches.c  records the fetches of pull.c
  *
- * All of these are public, so postbag/inbox.h declares them.  The receiver and
+ * The named functions are public, so postbag/inbox.h declares them.  The receiver and
  * the workers call nothing here.
  *
  * Fetching a command does not lock it.  Two processes may fetch the same command,

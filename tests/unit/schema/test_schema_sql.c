@@ -50,6 +50,7 @@ static const struct {
         "after a reply to a dead command"},
     {"inbox_origin", CREATE_INBOX_ORIGIN,
         "after init, or with pulling, requests or several destinations"},
+    {"inbox_fetch", CREATE_INBOX_FETCH, "with pulling"},
     {"inbox_run", CREATE_INBOX_RUN,
         "once a relay answers the requests of a server"},
     {"inbox_step", "CREATE TABLE inbox_step(x)",
