@@ -20,6 +20,7 @@
 #include "postbag/linux.h"
 #include "postbag/paho.h"
 #include "postbag/postbag.h"
+#include "pump.h"
 #include "state.h"
 
 enum { STOP_GRACE_MS = 10000 };
@@ -134,11 +135,13 @@ static void work(struct state *s, const sigset_t *ends)
     }
 }
 
-static int run(struct postbag *engine, const char *path, const sigset_t *ends)
+static int run(struct postbag *engine, char *path, const sigset_t *ends)
 {
     struct state state = {0};
     int err = commands_register(engine);
 
+    if (err == POSTBAG_OK)
+        err = pump_register(engine, path);
     if (err == POSTBAG_OK)
         err = state_open(&state, path, engine);
     if (err == POSTBAG_OK)

@@ -10,6 +10,7 @@
 #define TOPIC_ALARMS DEVICE "/alarm/"
 #define TOPIC_SET_INTERVAL DEVICE "/cmd/set-interval"
 #define TOPIC_RESET_COUNTER DEVICE "/cmd/reset-counter"
+#define TOPIC_DOSE DEVICE "/cmd/dose"
 /* A command's sender chooses the reply topic, but the reply is published with this
  * device's credentials. So only these topics are allowed. */
 #define REPLY_TOPICS DEVICE "/cmd/+/res"

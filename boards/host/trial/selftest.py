@@ -10,6 +10,7 @@ import uuid
 from types import SimpleNamespace
 
 sys.dont_write_bytecode = True
+import doses  # noqa: E402
 import verdict  # noqa: E402
 import wire  # noqa: E402
 
@@ -35,19 +36,20 @@ class VerdictTest(unittest.TestCase):
         kinds = ["reading", "reading", "reading", "alarm", "reply"]
         self.change("CREATE TABLE ledger(id, kind, put_us)",
                     "CREATE TABLE sensor(version, alarms)",
-                    "CREATE TABLE outbox(seq, id)",
+                    "CREATE TABLE outbox(seq, id, topic DEFAULT '')",
                     "CREATE TABLE effect(command)",
-                    "CREATE TABLE inbox(seen)",
+                    "CREATE TABLE inbox(seen, consumer DEFAULT '')",
                     "INSERT INTO sensor VALUES (3, 1)",
-                    f"INSERT INTO outbox VALUES (5, {REPLY})",
+                    f"INSERT INTO outbox(seq, id) VALUES (5, {REPLY})",
                     "INSERT INTO effect VALUES ('c')",
-                    "INSERT INTO inbox VALUES (2)",
+                    "INSERT INTO inbox(seen) VALUES (2)",
                     *(f"INSERT INTO ledger VALUES (x'{uuid.UUID(i).hex}',"
                       f" '{kind}', 0)" for i, kind in zip(IDS, kinds)))
         self.heard = [
             heard(IDS[0], "load", 1), heard(IDS[1], "load", 2),
             heard(IDS[2], "load", 3), heard(IDS[3], "alarm/load", 1),
             heard(IDS[4], "reply", 1, "gw/host/cmd/set-interval/res", "0")]
+        self.doses, self.pump_log = {}, ""
 
     def change(self, *statements):
         db = sqlite3.connect(self.path)
@@ -58,8 +60,9 @@ class VerdictTest(unittest.TestCase):
 
     def is_good(self):
         stage = SimpleNamespace(db=self.path, heard_first=self.heard,
-                                heard={name: 1 for name, _ in self.heard})
-        story = SimpleNamespace(commands=[{"id": "c"}])
+                                heard={name: 1 for name, _ in self.heard},
+                                pump_log=lambda: self.pump_log)
+        story = SimpleNamespace(commands=[{"id": "c"}], doses=self.doses)
         return verdict.Verdict(stage, story).is_good()
 
     def test_verdict_nothing_wrong_is_good(self):
@@ -82,13 +85,13 @@ class VerdictTest(unittest.TestCase):
         self.assertFalse(self.is_good())
 
     def test_verdict_message_not_in_ledger_fails(self):
-        self.change("INSERT INTO outbox VALUES (6, x'09')")
+        self.change("INSERT INTO outbox(seq, id) VALUES (6, x'09')")
         self.assertFalse(self.is_good())
 
     def test_verdict_reply_put_again_is_good_once_per_copy(self):
-        self.change(f"INSERT INTO outbox VALUES (6, {REPLY})")
+        self.change(f"INSERT INTO outbox(seq, id) VALUES (6, {REPLY})")
         self.assertTrue(self.is_good())
-        self.change(f"INSERT INTO outbox VALUES (7, {REPLY})")
+        self.change(f"INSERT INTO outbox(seq, id) VALUES (7, {REPLY})")
         self.assertFalse(self.is_good())
 
     def test_verdict_doubled_effect_fails(self):
@@ -101,6 +104,29 @@ class VerdictTest(unittest.TestCase):
 
     def test_verdict_unanswered_command_fails(self):
         self.heard[4] = heard(IDS[4], "reply", 1)
+        self.assertFalse(self.is_good())
+
+    def test_verdict_checks_a_dose_against_the_log_of_the_pump(self) -> None:
+        name, reply = heard(str(uuid.UUID(int=9)), "dose", 1,
+                            doses.REPLY_TOPIC, "d")
+        self.heard.append((name, reply))
+        self.change("UPDATE outbox SET seq = 6")
+        whole = "on d\noff d\n"
+        for status, state, self.pump_log, is_good in (
+                ("done", "answered", whole, True),
+                ("done", "answered", "on d\n", False),
+                ("done", "answered", 2 * whole, False),
+                ("rejected", "rejected", "", True),
+                ("rejected", "rejected", "on d\n", False),
+                ("failed", "unknown", "on d\n", True),
+                ("failed", "unknown", "on d\n" + whole, False),
+                ("failed", "answered", whole, False)):
+            reply["properties"]["user-properties"]["status"] = status
+            self.doses = {"d": state}
+            self.assertEqual(self.is_good(), is_good, (status, self.pump_log))
+
+    def test_verdict_dose_without_a_reply_fails(self) -> None:
+        self.doses = {"d": "unknown"}
         self.assertFalse(self.is_good())
 
 

@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 
+import doses
 from wire import Wire
 
 WAIT_S = 60  # This only detects a hang, also on a busy machine.
@@ -269,7 +270,19 @@ class Stage:
         whole = json.loads(answer.stdout)
         return whole["destinations"][0] | {"inbox": whole["inbox"]}
 
-    def publish_command(self, number, command):
+    def pump_log(self) -> str:
+        has_moved = os.path.exists(self.path(doses.LOG))
+        return self.text(doses.LOG) if has_moved else ""
+
+    def publish_dose(self, name: str, litres: int) -> None:
+        """An action needs a deadline, and has its name as key."""
+        self.publish_command(
+            name, {"id": name, "word": "dose",
+                   "payload": json.dumps({"litres": litres})},
+            "-D", "publish", "message-expiry-interval", "600",
+            "-D", "publish", "user-property", "partitionkey", "dose")
+
+    def publish_command(self, number, command, *options):
         """One copy, straight to the broker: the wire is not on its way."""
         topic = f"{DEVICE}/cmd/{command['word']}"
         subprocess.run(
@@ -278,5 +291,5 @@ class Stage:
              "-D", "publish", "user-property", "id", command["id"],
              "-D", "publish", "user-property", "source", "/demo",
              "-D", "publish", "response-topic", f"{topic}/res",
-             "-D", "publish", "correlation-data", str(number)],
+             "-D", "publish", "correlation-data", str(number), *options],
             check=True, timeout=WAIT_S)

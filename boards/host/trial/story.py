@@ -5,7 +5,7 @@ import time
 import uuid
 
 from stage import DEVICE, RECEIPTS, TOPICS, comes_true, wait_for
-from verdict import Ledger, rows_committed
+from verdict import Ledger, dose_replies, rows_committed
 from wire import now_us
 
 COMMANDS = 20
@@ -22,6 +22,7 @@ class Story:
         self.broken_us = []    # when something broke
         self.oldest_age_ms = 0
         self.commands = []
+        self.doses = {}        # id: the state in which it must end
         self.once = []         # of these only one copy was sent
         self.lost_by_broker = set()  # ids that it had acknowledged
         self.status = None
@@ -29,7 +30,7 @@ class Story:
 
     def play(self):
         self._calm()
-        self._kill_in_traffic()
+        self._kill_in_a_dose()
         self._cut_the_cable()
         self._stop_the_broker()
         self._kill_in_traffic(RECEIPTS)
@@ -45,8 +46,27 @@ class Story:
         # No counter can be reset that was never read.
         wait_for("each sensor was read", lambda: len(self.stage.heard) > 10)
         self.send_first(4)
+        self.act("the action \"dose\" pumps 5 litres, and refuses 500")
+        doses = self.dose(5, "answered"), self.dose(500, "rejected")
         self.watch(4)
         self.send_second()
+        for dose in doses:
+            self.stage.publish_dose(*dose)
+
+    def _kill_in_a_dose(self) -> None:
+        self.send_first(3)
+        self.act("a dose of 100 litres begins, and one of 3 litres waits")
+        doses = self.dose(100, "unknown"), self.dose(3, "answered")
+        wait_for("the pump runs",
+                 lambda: f"on {doses[0][0]}" in self.stage.pump_log())
+        self.watch(1 + self.random.random())
+        self.kill("in the middle of the dose")
+        self.send_second()
+        for dose in doses:
+            self.stage.publish_dose(*dose)
+        self.stage.start_firmware()
+        self.watch(2)
+        wait_for("the last dose is done", self._commands_are_done)
 
     def _kill_in_traffic(self, *receipt_topic):
         self.send_first(3)
@@ -129,7 +149,8 @@ class Story:
         wait_for("all is delivered", self._nothing_waits)
         # What is not heard by then is lost, and the verdict says so.
         comes_true(lambda: set(self.stage.heard) >=
-                   set(Ledger(self.stage.db).put_us))
+                   set(Ledger(self.stage.db).put_us) and
+                   len(dose_replies(self.stage)) >= len(self.doses))
         self.stage.stop_firmware()
 
     def _nothing_waits(self):
@@ -139,7 +160,8 @@ class Story:
     def _commands_are_done(self):
         self.look()
         inbox = self.status["inbox"]
-        return inbox["done"] + inbox["dead"] >= len(self.commands)
+        return inbox["done"] + inbox["dead"] >= (len(self.commands) +
+                                                 len(self.doses))
 
     # ---- the firmware ------------------------------------------------------
 
@@ -165,6 +187,13 @@ class Story:
         self.stage.publish_command(len(self.commands), command)
         self.once.append((len(self.commands), command))
         self.commands.append(command)
+
+    def dose(self, litres: int, state: str) -> tuple[str, int]:
+        """Sends the first copy, and returns the arguments for the second."""
+        name = f"dose-{len(self.doses) + 1}"
+        self.doses[name] = state
+        self.stage.publish_dose(name, litres)
+        return name, litres
 
     def send_second(self):
         for number, command in self.once:
@@ -212,7 +241,7 @@ class Story:
         s = self.status
         if s is None or s["put"] == 0:  # the ledger may not exist yet
             return
-        heard = len(self.stage.heard)
+        heard = len(self.stage.heard) - len(dose_replies(self.stage))
         # Not s["put"], which also counts the replies to repeated commands.
         committed = rows_committed(self.stage.db)
         # pending: until the cursor is saved

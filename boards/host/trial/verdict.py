@@ -5,6 +5,8 @@ import sqlite3
 import struct
 import uuid
 
+import doses
+
 
 def rows_committed(path):
     """The size of the firmware's ledger so far."""
@@ -13,6 +15,12 @@ def rows_committed(path):
         return db.execute("SELECT count(*) FROM ledger").fetchone()[0]
     finally:
         db.close()
+
+
+def dose_replies(stage) -> dict:
+    """Postbag itself puts an action's replies, so the ledger lacks them."""
+    return {name: message for name, message in stage.heard_first
+            if message["topic"] == doses.REPLY_TOPIC}
 
 
 class Ledger:
@@ -30,9 +38,11 @@ class Ledger:
         self.state_changes = one("SELECT sum(version + alarms) FROM sensor")
         self.queued = one("SELECT max(seq) FROM outbox")
         self.strange = one("SELECT count(*) FROM outbox WHERE id NOT IN"
-                           " (SELECT id FROM ledger)")
+                           " (SELECT id FROM ledger)"
+                           f" AND topic <> '{doses.REPLY_TOPIC}'")
         self.effects = [r[0] for r in db.execute("SELECT command FROM effect")]
-        self.copies = one("SELECT sum(seen) FROM inbox")
+        self.copies = one("SELECT sum(seen) FROM inbox"
+                          " WHERE consumer <> 'commands'")
         # A command that comes again after it is done is answered again, with
         # a row that the firmware does not put itself.
         self.most_repeated = one("SELECT sum(seen - 1) FROM inbox")
@@ -102,10 +112,14 @@ class Verdict:
         replies = {m["properties"].get("correlation-data")
                    for _, m in stage.heard_first
                    if m["topic"].endswith("/res")}
+        to_doses = dose_replies(stage)
+        self.doses = doses.Doses(story.doses, list(to_doses.values()),
+                                 stage.pump_log())
+        self.heard = set(stage.heard) - set(to_doses)
         # Must be 0, each.
-        self.lost = len(committed - set(stage.heard))
-        self.ghosts = len(set(stage.heard) - committed)
-        repeated = ledger.queued - ledger.rows
+        self.lost = len(committed - self.heard)
+        self.ghosts = len(self.heard - committed)
+        repeated = ledger.queued - ledger.rows - len(to_doses)
         self.halves = (max(-repeated, repeated - ledger.most_repeated, 0) +
                        ledger.strange +
                        abs(ledger.state_changes - ledger.kinds["reading"] -
@@ -117,12 +131,14 @@ class Verdict:
 
     def is_good(self):
         return not (self.lost or self.ghosts or self.halves or self.disorder
-                    or self.no_effect or self.doubled or self.no_reply)
+                    or self.no_effect or self.doubled or self.no_reply
+                    or not self.doses.is_good())
 
     def lines(self):
         """(name, number, remark) of the table; a lone name is a heading."""
         yield from self._messages()
         yield from self._commands()
+        yield from self.doses.lines()
         yield from self._times()
         yield from self._disk()
 
@@ -132,7 +148,7 @@ class Verdict:
         yield ("rows committed", self.ledger.rows,
                f"{kinds['reading']} readings, {kinds['alarm']} alarms, "
                f"{kinds['reply']} replies")
-        yield ("delivered distinct", len(self.stage.heard), "")
+        yield ("delivered distinct", len(self.heard), "")
         yield ("duplicates on the wire", wire.publishes - len(wire.ids),
                "resent with the same id after an outage, a kill or a "
                "repeated command")
