@@ -49,7 +49,8 @@ static const char dose[] =
     " WHERE key = 'litres' AND type IN ('integer', 'real')"
     " AND value BETWEEN 0.1 AND 100 LIMIT 1";
 
-/* The row, the reply and the mark "done" commit together, once. */
+/* The row, the reply and the mark "done" commit together, once.  A handler must not move
+ * hardware: for a real pump, see postbag_app_on_action(). */
 static enum postbag_outcome on_command(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {

@@ -3,7 +3,7 @@
  * replies with the loss, while "ping" is still answered at once.  Copy it for a
  * download, or for other work that may be repeated: after a kill, it runs again.
  * Send it with "--key leak_test", or the back end makes other commands wait for it.
- * For a motor or a lock, see "Choose a design" in docs/commands.md.
+ * For a motor or a lock, see "Actions" in docs/commands.md.
  * Argument: a configuration file from postbag setup. */
 #define _POSIX_C_SOURCE 200809L
 #include <postbag/app.h>
@@ -110,12 +110,9 @@ static enum postbag_outcome finish_test(
 static int add_leak_test(struct postbag_app *app)
 {
     static struct leak_test test;
-    /* The priority is as in the file's [consumer commands].  The other keeps a
-     * full disk from repeating the slow part. */
+    /* The priority is as in the file's [consumer commands]. */
     const struct postbag_consumer_options options = {
-        .struct_size = sizeof(options),
-        .reply_priority = 1,
-        .has_outside_effect = 1};
+        .struct_size = sizeof(options), .reply_priority = 1};
     char topic[300];
 
     (void)snprintf(topic, sizeof(topic), "gw/%s/cmd/" LEAK_TEST, app->device);
@@ -129,9 +126,6 @@ static enum postbag_outcome on_command(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     (void)ctx;
-    /* This consumer gets a copy of the slow command, and need not answer it. */
-    if (strcmp(cmd->name, LEAK_TEST) == 0)
-        return POSTBAG_DONE;
     if (strcmp(cmd->name, "ping") == 0)
         return postbag_reply_text(w, cmd, "pong");
     return postbag_reject(cmd, "unknown command");
