@@ -10,7 +10,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 if(POSTBAG_SOURCE)
   add_subdirectory(${POSTBAG_SOURCE} postbag)
 else()
-  find_package(postbag 0.10 CONFIG)
+  find_package(postbag 0.13 CONFIG)
   if(NOT postbag_FOUND)
     message(FATAL_ERROR "Install Postbag, or set POSTBAG_SOURCE.  For a cross build, "
       "run Postbag's port/dist/sdk, and use its toolchain file in a new build folder.")
@@ -28,6 +28,7 @@ add_library(logic STATIC
   src/commands.c
   src/db.c
   src/dosing.c
+  src/old_doses.c
   src/schema.c
   src/sensors.c
   src/settings.c)

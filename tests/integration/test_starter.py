@@ -212,9 +212,9 @@ class Readme(Copy):
         self.reader.follow(
             pages.section(text, "## Run it against the back end"))
         self.reader.commands(pages.only_block(
-            README, "## An action that happens at most once", "sh"))
+            README, "## An action", "sh"))
         self.reader.run(f"{BUILD} && {TEST}")
-        self.reader.run("! grep -q evt/dose build/bin/firmware")
+        self.reader.run("! grep -q litres build/bin/firmware")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Tests that the starter doses at most once, and that the server gets one
-true result and state for each order. The broker and the back end are real.
-Each order has another amount, by which the motor's log identifies it."""
+"""Tests that the starter doses at most once, and that the server gets a true
+state for each dose. The broker and the back end are real. Each dose has
+another amount, by which the motor's log identifies it."""
 import json
 import shutil
 import subprocess
@@ -17,27 +17,12 @@ from test_disk_full import Volume, need_mounts
 from test_pasted import BACKEND, LINK, PYTHONPATH
 
 SERVER = Path(pages.ROOT, "boards/starter/server")
-PROBE = (f"{rig.HERE}/dose_probe.c", *(f"-Wl,--wrap={name}" for name in (
-    "db_run", "postbag_end", "hardware_dose", "hardware_stop_dose")))
-DEADLINE = "-D", "publish", "message-expiry-interval", "3600"
+PROBE = (f"{rig.HERE}/dose_probe.c", "-Wl,--wrap=hardware_dose",
+         "-Wl,--wrap=hardware_stop_dose")
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
-# For a kill at each step: the result, and all that the motor has done.
 WHOLE = ["on", "whole"]
-STEPS = {"handler": ("done", WHOLE),
-         "before-begin": ("done", WHOLE),
-         "after-begin": ("interrupted", []),
-         "motor": ("interrupted", ["on"]),
-         "before-result": ("interrupted", WHOLE),
-         "after-result": ("done", WHOLE),
-         "before-report": ("done", WHOLE),
-         "after-report": ("done", WHOLE)}
-STATES = {"done": "answered", "not started": "expired",
-          "interrupted": "unknown"}
-RESULTS = """CREATE VIEW result AS SELECT rowid AS number,
-    CAST(payload AS text) ->> 'command' AS command,
-    CAST(payload AS text) ->> 'litres' AS litres,
-    CAST(payload AS text) ->> 'result' AS result
-    FROM tank_message WHERE topic = 'gw/gw1/evt/dose'"""
+# For a kill at each step: all that the motor has done.
+STEPS = {"before": [], "motor": ["on"], "after": WHOLE}
 
 
 class Case(product.Case):
@@ -45,42 +30,48 @@ class Case(product.Case):
     def setUpClass(cls):
         cls.starter = cls.build(product.STARTER, link=(*PROBE, *LINK))
 
-    def connect(self, *options, is_paused=False):
+    def connect(self, program=None):
         broker = self.broker()
         self.server = rig.Database(f"{self.folder}/backend.db")
         self.addCleanup(self.server.connection.close)
         self.server.connection.executescript(
-            (SERVER / "tables.sql").read_text("utf-8") + RESULTS)
+            (SERVER / "tables.sql").read_text("utf-8"))
         self.keep(rig.Process(
             self.folder, "backend",
             [*BACKEND, "run", broker.uri("mqtt"), "--handler", "tank:handle"],
             {"PYTHONPATH": f"{PYTHONPATH['PYTHONPATH']}:{SERVER}"},
             cwd=self.folder)).wait_err("subscribed")
-        self.configure(broker.uri(), *options)
-        if is_paused:
-            subprocess.run([rig.COMMAND, "pause", self.db_path], check=True)
-        self.mqtt = broker
+        self.configure(broker.uri())
         self.file("motor").touch()
-        self.restart()
+        self.restart(program)
         self.firmware.wait_err("subscribed")
 
-    def restart(self):
-        self.firmware = self.start(self.starter)
+    def restart(self, program=None):
+        self.firmware = self.start(program or self.starter)
 
     def file(self, name):
         return Path(self.folder, name)
 
-    def send(self, name, id_, arguments, ttl_s=None):
+    def send(self, name, id_, arguments, ttl_s=None, key=None):
         self.server.run(
             "INSERT INTO postbag_command(gateway, name, id, payload,"
-            " expires_ms) VALUES ('gw1', ?, ?, ?, ?)", name, id_,
+            " expires_ms, key) VALUES ('gw1', ?, ?, ?, ?, ?)", name, id_,
             json.dumps(arguments).encode(),
-            ttl_s and int(1000 * (time.time() + ttl_s)))
+            ttl_s and int(1000 * (time.time() + ttl_s)), key)
 
-    def order(self, ttl_s=3600):
+    def order(self, ttl_s=3600, key="dose"):
         self.sent += 1
-        self.send("dose", f"order {self.sent}", {"litres": self.sent}, ttl_s)
+        self.send("dose", f"order {self.sent}", {"litres": self.sent}, ttl_s,
+                  key)
         return self.sent
+
+    def queue(self, ttl_s=3600):
+        """With a key of its own, a dose waits at the gateway."""
+        litres = self.order(ttl_s, f"key{self.sent}")
+        rig.wait_for(lambda: self.db.rows(
+            "SELECT 1 FROM inbox WHERE id = ? AND state = 'claimed'",
+            f"order {litres}"), "the dose waits")
+        return litres
 
     def order_until(self, point, ttl_s=3600):
         self.file(f"hold-{point}").touch()
@@ -97,34 +88,26 @@ class Case(product.Case):
         return [line.split()[0] for line in lines
                 if line.endswith(f" {litres}")]
 
-    def wait_states(self, *states):
-        rig.wait_for(lambda: list(states) == [state for state, in self.db.rows(
-            "SELECT state FROM dose ORDER BY number")], str(states))
-
-    def wait_deadline(self):
-        deadline_ms = self.db.value("SELECT min(deadline_ms) FROM dose")
-        rig.wait_for(lambda: 1000 * time.clock_gettime(time.CLOCK_BOOTTIME)
-                     > deadline_ms, "the order expires")
+    def state(self, litres):
+        return self.server.value(
+            "SELECT state FROM postbag_command WHERE id = ?",
+            f"order {litres}")
 
     def outcome(self, litres):
-        (result, amount), = rig.wait_for(lambda: self.server.rows(
-            "SELECT result, litres FROM result WHERE command = ?",
-            f"order {litres}"), f"result {litres}")
-        self.assertEqual(amount, litres)
-        # Some orders do not come from the back end.
-        self.assertIn(self.server.rows(
-            "SELECT state, detail FROM postbag_command WHERE id = ?",
-            f"order {litres}"),
-            ([], [(STATES[result], f"the action is {result}")]))
-        return result, self.motor(litres)
+        rig.wait_for(lambda: self.server.rows(
+            "SELECT 1 FROM postbag_command WHERE id = ? AND reply NOT NULL",
+            f"order {litres}"), f"reply {litres}")
+        return self.state(litres), self.motor(litres)
 
-    def check(self, litres, result, motor):
-        self.assertEqual(self.outcome(litres), (result, motor))
+    def check(self, litres, state, motor):
+        self.assertEqual(self.outcome(litres), (state, motor))
 
     def check_end(self):
-        """Checks that one more order works, and that nothing is left over."""
-        self.check(self.order(), "done", WHOLE)
+        """Checks that one more dose works, and that none has moved twice."""
+        self.check(self.order(), "answered", WHOLE)
+        resets = len(self.motor(0))
         self.assertEqual(self.firmware.end(), 0)
+        self.assertEqual(len(self.motor(0)), resets + 1)
         self.assertEqual(self.db.rows("SELECT * FROM dose"), [])
         self.assertEqual(self.server.rows("SELECT * FROM postbag_dead"), [])
         for litres in range(1, self.sent + 1):
@@ -135,12 +118,12 @@ class Case(product.Case):
 class Kills(Case):
     def test_kill_at_each_step(self):
         self.connect()
-        for point in STEPS if rig.FULL else ("after-begin", "before-report"):
+        for point in STEPS if rig.FULL else ("motor",):
             litres = self.order_until(point)
             self.firmware.kill()
             self.release(point)
             self.restart()
-            self.assertEqual(self.outcome(litres), STEPS[point], point)
+            self.check(litres, "unknown", STEPS[point])
         self.check_end()
 
     def test_random_kills(self):
@@ -158,14 +141,11 @@ class Kills(Case):
             self.firmware.kill()
             self.restart()
         outcomes = list(map(self.outcome, range(1, self.sent + 1)))
-        for outcome in outcomes:
-            self.assertIn(outcome, STEPS.values())
-        results = [result for result, _ in outcomes]
-        print({result: results.count(result) for result in set(results)})
-        self.assertLessEqual(results.count("interrupted"), kills)
+        unknown = [motor for state, motor in outcomes if state == "unknown"]
+        self.assertLessEqual(len(unknown), kills)
+        self.assertEqual(outcomes.count(("answered", WHOLE)),
+                         self.sent - len(unknown), outcomes)
         self.check_end()
-        self.assertEqual(self.server.value("SELECT count(*) FROM result"),
-                         self.sent)
 
     def test_motor_is_turned_off_even_if_the_start_fails(self):
         self.assertEqual(self.start(self.starter).popen.wait(rig.WAIT_S), 1)
@@ -195,23 +175,84 @@ class Kills(Case):
             start_second(shutil.copy(self.starter, self.file("update")))
         self.assertFalse(self.file("other.db").exists())
         self.release("motor")
-        self.check(litres, "done", WHOLE)
+        self.check(litres, "answered", WHOLE)
         self.check_end()
 
     def test_dose_without_a_deadline_is_rejected(self):
         self.connect()
         litres = self.order(ttl_s=None)
-        rig.wait_for(lambda: self.server.rows(
-            "SELECT 1 FROM postbag_command WHERE state = 'rejected'"),
-            "the rejection")
-        self.assertIn("--ttl", self.server.value(
+        self.check(litres, "rejected", [])
+        self.assertIn("deadline", self.server.value(
             "SELECT detail FROM postbag_command WHERE name = 'dose'"))
         self.check_end()
-        self.assertEqual(self.motor(litres), [])
+
+    def test_stop_cuts_a_dose_and_begins_no_other(self):
+        self.connect()
+        first, second = self.order_until("motor"), self.queue()
+        self.assertEqual(self.firmware.end(), 0)
+        self.assertEqual(self.motor(second), [])
+        self.release("motor")
+        self.restart()
+        self.check(first, "unknown", ["on", "cut"])
+        self.assertIn(self.outcome(second),
+                      (("rejected", []), ("answered", WHOLE)))
+        self.check_end()
+
+    def test_stalled_disk_does_not_lengthen_a_dose(self):
+        self.connect()
+        litres = self.order_until("motor")
+        self.file("hold-sync").touch()
+        self.send("valve", "open", {"open": True})
+        self.firmware.wait_err("holds at sync")
+        self.release("motor")
+        rig.wait_for(lambda: self.motor(litres) == WHOLE, "the motor is off")
+        self.release("sync")
+        self.check(litres, "answered", WHOLE)
 
 
 class Corners(Case):
-    def test_all_else_goes_on_during_a_dose_and_an_order_expires(self):
+    def build_released(self):
+        shutil.unpack_archive(product.RELEASED / "0.12.0/starter.tar.gz",
+                              self.folder)
+        return self.build(self.file("boards/starter/src"),
+                          link=(*PROBE, *LINK))
+
+    def wait_state(self, litres, state):
+        rig.wait_for(lambda: self.state(litres) == state, f"{litres} {state}")
+
+    def test_upgrade_and_fallback_in_the_middle_of_doses(self):
+        released = self.build_released()
+        self.connect(released)
+        begun, waiting = self.order_until("motor"), self.order()
+        self.wait_state(waiting, "answered")  # which meant "accepted"
+        self.firmware.kill()
+        # This one ended while the outbox was full.
+        self.db.run("INSERT INTO dose(command, litres, state)"
+                    " VALUES ('earlier', 99, 'done')")
+        self.restart()
+        self.wait_state(begun, "unknown")
+        self.wait_state(waiting, "expired")
+        self.assertEqual(rig.wait_for(lambda: self.server.rows(
+            "SELECT CAST(payload AS text) ->> 'result' FROM tank_message"
+            " WHERE CAST(payload AS text) LIKE '%earlier%'"), "its result"),
+            [("done",)])
+
+        action = self.order_until("motor")
+        self.firmware.kill()
+        self.release("motor")
+        self.restart(released)
+        order = self.order(key="other")
+        rig.wait_for(lambda: self.motor(order) == WHOLE, "an order runs")
+        self.assertEqual(self.firmware.end(), 0)
+        self.assertIn(self.state(action), ("waiting", "unknown"))
+        self.restart()
+        self.check(action, "unknown", ["on"])
+        self.check_end()
+        self.assertEqual(list(map(self.motor, (begun, waiting, order))),
+                         [["on"], [], WHOLE])
+        self.assertEqual(self.db.value("PRAGMA user_version"), 4)
+
+    def test_all_else_goes_on_during_a_dose_and_another_expires(self):
         def has_arrived(**members):
             return members in [json.loads(text) for text, in self.server.rows(
                 "SELECT payload FROM tank_message WHERE topic LIKE '%/reading'"
@@ -219,147 +260,26 @@ class Corners(Case):
 
         self.connect()
         first = self.order_until("motor")
-        late, last = self.order(ttl_s=10), self.order(ttl_s=600)
-        self.wait_states("begun", "waiting", "waiting")
+        late, last = self.queue(ttl_s=10), self.queue()
         self.db.run("INSERT INTO setting VALUES ('interval_s', 1)")
         self.send("valve", "open", {"open": True})
         rig.wait_for(lambda: has_arrived(sensor="level", value=95), "a level")
         self.systemd.wait_feeds(2)
-        self.wait_deadline()
+        self.wait_state(late, "expired")
         self.release("motor")
-        self.check(first, "done", WHOLE)
-        self.check(late, "not started", [])
-        self.check(last, "done", WHOLE)
+        self.check(first, "answered", WHOLE)
+        self.check(last, "answered", WHOLE)
         self.check_end()
+        self.assertEqual(self.motor(late), [])
 
-    def test_order_expires_during_the_commit_of_its_beginning(self):
+    def test_sync_of_the_result_fails_for_a_while(self):
         self.connect()
-        litres = self.order_until("after-begin", ttl_s=10)
-        self.wait_deadline()
-        self.release("after-begin")
-        self.check(litres, "not started", [])
-        self.check_end()
-
-    def test_stop_interrupts_a_dose_and_the_next_order_waits(self):
-        self.connect()
-        first, second = self.order_until("motor"), self.order()
-        self.wait_states("begun", "waiting")
-        self.assertEqual(self.firmware.end(), 0)
-        self.wait_states("waiting")
-        self.release("motor")
-        self.restart()
-        self.check(first, "interrupted", ["on", "cut"])
-        self.check(second, "done", WHOLE)
-        self.check_end()
-
-    def test_repeat_of_a_command_is_no_new_order(self):
-        def repeat():
-            seen, source = self.db.rows(
-                "SELECT seen, source FROM inbox WHERE id = 'order 1'")[0]
-            self.publish(
-                self.mqtt, "gw/gw1/cmd/dose", '{"litres": 1}',
-                "-D", "publish", "user-property", "id", "order 1",
-                "-D", "publish", "user-property", "source", source,
-                *DEADLINE)
-            rig.wait_for(lambda: self.db.value(
-                "SELECT seen FROM inbox WHERE id = 'order 1'") > seen, "seen")
-
-        self.connect()
-        litres = self.order_until("motor")
-        repeat()
-        self.release("motor")
-        self.check(litres, "done", WHOLE)
-        repeat()
-        self.check_end()
-
-    def test_any_id_reaches_the_server(self):
-        odd = "'\"\\?%s é"
-        self.connect()
-        for id_ in odd, 300 * "x":
-            self.publish(self.mqtt, "gw/gw1/cmd/dose", '{"litres":100}',
-                         "-D", "publish", "user-property", "id", id_,
-                         *DEADLINE)
-        # An id from the payload can have a character that no header can hold.
-        rig.wait_for(lambda: self.db.value(
-            "SELECT count(*) FROM inbox") == 2, "both commands")
-        self.db.run(
-            "INSERT INTO inbox(consumer, id, topic, payload, received_ms,"
-            " boot, mono_ms, expires_ms, content_hash) SELECT consumer, ?,"
-            " topic, ?, received_ms, boot, mono_ms, 3600000, content_hash"
-            " FROM inbox LIMIT 1",
-            "a\nb", '{"litres":100}')
-        self.check_end()
-        (first,), (second,), (third,), _ = self.server.rows(
-            "SELECT command FROM result ORDER BY number")
-        self.assertEqual(first, odd)
-        self.assertRegex(second, "^[0-9A-F]{64}$")
-        self.assertEqual(third, "610A62")
-
-    def test_idle_copy_does_not_deny_the_dose_of_another(self):
-        self.connect()
-        self.check(self.order(), "done", WHOLE)
-        self.sent += 1
-        self.db.run("INSERT INTO dose(command, litres, state)"
-                    " VALUES ('order 2', 2, 'begun')")
-        self.check(2, "interrupted", [])
-
-    def test_commit_that_is_stored_but_reports_a_failure(self):
-        self.connect()
-        for name, *outcome in (("begin", "not started", []),
-                               ("result", "done", WHOLE),
-                               ("report", "done", WHOLE)):
-            denied = self.file(f"denied-{name}")
-            denied.touch()
-            self.check(self.order(), *outcome)
-            rig.wait_for(lambda: not denied.exists(), "the failure")
-        self.check_end()
-
-    def test_sync_fails_for_a_while(self):
-        self.connect()
-        for name, motor in ("begin", []), ("result", WHOLE), ("report", WHOLE):
-            self.file(f"unsynced-{name}").touch()
-            litres = self.order_until(f"after-{name}")
-            self.assertEqual(self.motor(litres), motor)
-            self.file(f"unsynced-{name}").unlink()
-            self.release(f"after-{name}")
-            self.check(litres, "done", WHOLE)
-        self.assertIn("cannot store", self.firmware.err())
-        self.check_end()
-
-    def test_kill_after_a_failed_sync(self):
-        # The restart finds that commit, unless another has replaced it.
-        self.connect()
-        for name in "begin", "result", "report":
-            self.file(f"unsynced-{name}").touch()
-            litres = self.order_until(f"after-{name}")
-            self.firmware.kill()
-            self.file(f"unsynced-{name}").unlink()
-            self.release(f"after-{name}")
-            self.restart()
-            self.assertIn(self.outcome(litres), (
-                STEPS[f"before-{name}"], STEPS[f"after-{name}"]))
-        self.check_end()
-
-    def test_full_outbox_only_delays_the_results(self):
-        self.connect("max_rows = 8", is_paused=True)
-        while subprocess.run(
-                [rig.COMMAND, "put", self.db_path, "gw/gw1/evt/x", "-m", "x",
-                 "--priority", "1"], check=False).returncode == 0:
-            pass
-        for litres in 1, 2:  # the back end would wait for the first reply
-            self.publish(
-                self.mqtt, "gw/gw1/cmd/dose", json.dumps({"litres": litres}),
-                "-D", "publish", "user-property", "id", f"order {litres}",
-                "-D", "publish", "response-topic", "gw/gw1/res/dose",
-                *DEADLINE)
-        self.sent = 2
-        self.wait_states("done", "done")
-        self.firmware.kill()
-        self.restart()
-        self.firmware.wait_err("outbox is full")
-        subprocess.run([rig.COMMAND, "resume", self.db_path], check=True)
-        self.check(1, "done", WHOLE)
-        self.check(2, "done", WHOLE)
+        litres = self.order_until("after")
+        self.file("unsynced").touch()
+        self.release("after")
+        self.firmware.wait_err("I/O error")
+        self.file("unsynced").unlink()
+        self.check(litres, "answered", WHOLE)
         self.check_end()
 
 
@@ -371,21 +291,21 @@ class Mounts(Case):
         subprocess.run(["mount", "--bind", boot, BOOT_ID], check=True)
         self.addCleanup(subprocess.run, ["umount", BOOT_ID], check=True)
 
-    def test_no_order_starts_after_a_reboot(self):
+    def test_no_dose_starts_after_a_reboot(self):
         self.connect()
         # A command from an earlier boot has waited at least the time since
         # boot, which the mock reboot does not reset.
         ttl_s = 3600 + time.clock_gettime(time.CLOCK_BOOTTIME)
-        for point, outcome in {**STEPS, "handler": ("not started", []),
-                               "before-begin": ("not started", [])}.items():
-            litres = self.order_until(point, ttl_s)
+        for point, motor in STEPS.items():
+            first, second = self.order_until(point, ttl_s), self.queue(ttl_s)
             self.reboot()
             self.release(point)
             self.restart()
-            self.assertEqual(self.outcome(litres), outcome, point)
+            self.check(first, "unknown", motor)
+            self.check(second, "expired", [])
         self.check_end()
 
-    def test_full_disk_at_each_commit(self):
+    def test_full_disk_only_delays_the_result(self):
         def fill_up():
             """Also uses the room in the WAL, and Postbag's reserve."""
             volume.fill(0)
@@ -393,40 +313,32 @@ class Mounts(Case):
                 while True:
                     self.db.run("INSERT INTO filler VALUES (1)")
             except self.db.connection.OperationalError:
-                return "cannot store" in self.firmware.err()[logged:]
+                return "full" in self.firmware.err()
 
         volume = Volume(self.folder, "ext4-1024")
         self.addCleanup(volume.remove)
         self.db_path = f"{volume.at}/gw.db"
         self.connect()
         self.db.run("CREATE TABLE filler(x)")
-        for point, states in (("after-report", ["waiting"]),
-                              ("motor", ["begun", "waiting"]),
-                              ("after-result", ["done", "waiting"])):
-            first, second = self.order_until(point), self.order()
-            self.wait_states(*states)
-            # This reader keeps Postbag from making room in the WAL.
-            reader = self.database()
-            reader.run("BEGIN")
-            reader.counts()
-            logged = len(self.firmware.err())
-            fill_up()
-            self.release(point)
-            rig.wait_for(fill_up, "a commit fails")
-            self.systemd.wait_feeds(3)
-            self.wait_states(*states)
-            self.assertEqual(self.motor(second), [])
-            Path(volume.filler).unlink()
-            reader.connection.close()
-            self.check(first, "done", WHOLE)
-            self.check(second, "done", WHOLE)
-            self.assertEqual(self.firmware.end(), 0)
-            self.restart()
+        first, second = self.order_until("motor"), self.queue()
+        # This reader keeps Postbag from making room in the WAL.
+        reader = self.database()
+        reader.run("BEGIN")
+        reader.counts()
+        fill_up()
+        self.release("motor")
+        rig.wait_for(fill_up, "a commit fails")
+        self.systemd.wait_feeds(3)
+        self.assertEqual(self.motor(second), [])
+        Path(volume.filler).unlink()
+        reader.connection.close()
+        self.check(first, "answered", WHOLE)
+        self.check(second, "answered", WHOLE)
         self.check_end()
 
 
 if __name__ == "__main__":
-    rig.need("mosquitto", "mosquitto_pub", "cc")
+    rig.need("mosquitto", "cc")
     if "Mounts" in sys.argv:
         rig.need("mkfs.ext4")
         need_mounts()

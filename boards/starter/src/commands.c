@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "db.h"
-#include "dosing.h"
 #include "settings.h"
 
 /* A handler's transaction can still roll back, so it must not touch hardware.
@@ -46,8 +45,6 @@ enum postbag_outcome commands_handle(
     /* Add your commands here. */
     if (strcmp(cmd->name, "valve") == 0)
         return with_json(w, cmd, set_valve);
-    if (strcmp(cmd->name, "dose") == 0)
-        return with_json(w, cmd, dosing_handle);
     if (strcmp(cmd->name, "settings") == 0)
         return with_json(w, cmd, settings_handle);
     return postbag_reject(cmd, "unknown command");

@@ -25,7 +25,7 @@ static const char *const migrations[] = {
      " WITHOUT ROWID"),
     /* 2: A migration that is no longer needed stays empty, and keeps its number. */
     "",
-    /* 3: An order stays only until its result is in the outbox. */
+    /* 3: Only an earlier firmware fills this table.  See old_doses.h. */
     ("CREATE TABLE dose(number INTEGER PRIMARY KEY, command TEXT,"
      " litres INTEGER, boot TEXT, deadline_ms INTEGER, state TEXT)"),
     /* 4: An alarm waits here if it began while the outbox was full. */

@@ -59,25 +59,15 @@ const char *last_message(struct postbag_writer *w)
 /* Gives a command its row in the inbox, and returns that row's number. */
 static int64_t receive(struct postbag_writer *w, char id[ID_SIZE])
 {
-    const struct postbag_port *port = postbag_linux_port();
-    sqlite3 *db = postbag_writer_db(w);
-    sqlite3_stmt *s;
-    uint8_t boot[16];
-
     (void)snprintf(
         id, ID_SIZE, "%s", query(w, "SELECT count(*) + 1 FROM inbox"));
-    assert_int_equal(port->boot_id(port->ctx, boot), 0);
     assert_int_equal(
-        sqlite3_prepare_v2(db,
-            "INSERT INTO inbox(consumer, source, id, state, received_ms, boot)"
-            " VALUES ('commands', '', ?1, 'due', 0, ?2)",
-            -1, &s, NULL),
+        db_run(w,
+            "INSERT INTO inbox(consumer, source, id, state, received_ms)"
+            " VALUES ('commands', '', ?1, 'due', 0)",
+            DB_VALUES(DB_TEXT(id)), NULL),
         0);
-    sqlite3_bind_text(s, 1, id, -1, SQLITE_STATIC);
-    sqlite3_bind_blob(s, 2, boot, sizeof(boot), SQLITE_STATIC);
-    assert_int_equal(sqlite3_step(s), SQLITE_DONE);
-    sqlite3_finalize(s);
-    return sqlite3_last_insert_rowid(db);
+    return sqlite3_last_insert_rowid(postbag_writer_db(w));
 }
 
 enum postbag_outcome command(

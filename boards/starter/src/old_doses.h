@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: MIT */
+/* The starter of Postbag 0.12.0 kept its doses in the table `dose`.  Only a product that
+ * has shipped with that starter needs this file. */
+#ifndef FIRMWARE_OLD_DOSES_H
+#define FIRMWARE_OLD_DOSES_H
+
+#include <postbag/postbag.h>
+
+/* Replaces each row by a message with its result, and runs none.  What does not fit into
+ * the outbox stays for the next call. */
+void old_doses_report(struct postbag_writer *w, const char *device);
+
+#endif
