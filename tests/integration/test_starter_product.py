@@ -422,8 +422,8 @@ class Product(WithUpdate):
         with contextlib.suppress(subprocess.TimeoutExpired):
             firmware.popen.wait(2)
         feeds = self.systemd.feeds()
-        # The three threads time out, and the main loop does after its probe.
-        firmware.wait_err("cannot store", 4, 2 * rig.WAIT_S)
+        # The two sensors time out, and the main loop does after its probe.
+        firmware.wait_err("cannot store", 3, 2 * rig.WAIT_S)
         self.assertEqual(self.systemd.feeds(), feeds)
         firmware.signal(signal.SIGABRT)  # as systemd does
         self.assertEqual(firmware.popen.wait(rig.WAIT_S), -signal.SIGABRT)

@@ -13,9 +13,11 @@ static const char headers_sql[] =
     "SELECT json_object('causationid', json_extract(?1, '$.command'),"
     " 'commandresult', json_extract(?1, '$.result'))";
 
-void old_doses_report(struct postbag_writer *w, const char *device)
+int old_doses_report(struct postbag_writer *w, const char *device)
 {
-    for (int has_queued = 1; has_queued;) {
+    int err = 0;
+
+    for (int has_row = 1; has_row && !err;) {
         char *json = NULL;
         char *headers = NULL;
         int failed = postbag_begin(w) || db_run(w, take_sql, NULL, &json);
@@ -26,8 +28,10 @@ void old_doses_report(struct postbag_writer *w, const char *device)
                 db_put(w, device, "evt/dose", json,
                     (struct postbag_message){
                         .priority = 1, .headers = headers});
-        has_queued = db_end(w, failed) == 0 && json;
+        err = db_end(w, failed);
+        has_row = json != NULL;
         sqlite3_free(headers);
         sqlite3_free(json);
     }
+    return err;
 }

@@ -6,8 +6,8 @@
 
 #include <postbag/postbag.h>
 
-/* Replaces each row by a message with its result, and runs none.  What does not fit into
- * the outbox stays for the next call. */
-void old_doses_report(struct postbag_writer *w, const char *device);
+/* Replaces each row by a message with its result, and runs none.  Returns 0 once the
+ * table is empty.  Otherwise, as with a full outbox, call it again later. */
+int old_doses_report(struct postbag_writer *w, const char *device);
 
 #endif

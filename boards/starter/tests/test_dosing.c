@@ -3,6 +3,7 @@
 
 #include "dosing.h"
 #include "fixture.h"
+#include "old_doses.h"
 
 static int dosed;
 
@@ -57,6 +58,20 @@ static void no_dose_begins_during_a_stop(void **state)
     assert_int_equal(dosed, 0);
 }
 
+static void old_dose_is_reported_once_the_outbox_has_room(void **state)
+{
+    struct postbag_writer *w = *state;
+
+    query(w, "INSERT INTO dose(command, state) VALUES ('a', 'waiting')");
+    refuse_messages(w);
+    assert_int_not_equal(old_doses_report(w, "gw1"), 0);
+    query(w, "DROP TRIGGER refuse");
+    assert_int_equal(old_doses_report(w, "gw1"), 0);
+    assert_string_equal(query(w, "SELECT group_concat(headers) FROM outbox"),
+        "{\"causationid\":\"a\",\"commandresult\":\"not started\"}");
+    assert_string_equal(query(w, "SELECT count(*) FROM dose"), "0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -64,6 +79,7 @@ int main(void)
         TEST(bad_amounts_are_rejected),
         TEST(jammed_dose_is_not_rejected),
         TEST(no_dose_begins_during_a_stop),
+        TEST(old_dose_is_reported_once_the_outbox_has_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
