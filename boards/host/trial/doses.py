@@ -10,8 +10,9 @@ LOG = "gateway.db-pump.log"
 # A reply's property `status`, and the state that the back end would show.
 STATES = {"done": "answered", "rejected": "rejected", "failed": "unknown"}
 # What the pump may have done in each state.
-MOVES = {"answered": [["on", "off"]], "rejected": [[]],
-         "unknown": [[], ["on"], ["on", "off"]]}
+MOVES: dict[str, list[list[str]]] = {
+    "answered": [["on", "off"]], "rejected": [[]],
+    "unknown": [[], ["on"], ["on", "off"]]}
 
 
 class Doses:
