@@ -256,10 +256,11 @@ CASE(test_puller_has_begun_unless_its_first_attempt_rejects)
     expect_repeat(d, "failed:" BEGUN);
 }
 
-CASE(test_pulled_command_that_expires_after_an_attempt_has_begun)
+/* The first command arrives before any poll, so nothing proves that it was not fetched. */
+CASE(test_pulled_command_that_expires_has_begun_unless_provably_unfetched)
 {
-    static const char *const cases[][2] = {
-        {"", "expired"}, {"r", "failed:" BEGUN}};
+    static const char *const cases[][3] = {{"", "", "failed:" BEGUN},
+        {"", "expired", "expired"}, {"r", "", "failed:" BEGUN}};
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
     open_with_consumer(d, "cmd/#", NULL);
@@ -270,7 +271,9 @@ CASE(test_pulled_command_that_expires_after_an_attempt_has_begun)
         struct postbag_writer *w = open_writer(d, NULL);
         assert_int_equal(postbag_inbox_next(w, "a", &cmd), POSTBAG_ENOTFOUND);
         postbag_writer_close(w);
-        expect_repeat(d, cases[i][1]);
+        step_ms(d, 2000);
+        assert_string_equal(replies(d), cases[i][1]);
+        expect_repeat(d, cases[i][2]);
     }
 }
 
