@@ -57,11 +57,15 @@
     " AND " condition
 /* clang-format on */
 
-/* Returns 1 if another consumer is to answer for the command, 0, or an error. */
+/* Returns 1 if another consumer is to answer for the command, 0, or an error.  None
+ * answers for an action. */
 static int has_other_answerer(struct db *db, int64_t arrival)
 {
-    int has_replies = postbag__has_column(db, "inbox_dead_reply", "status");
+    int is_action = postbag__action_has_row(db, arrival);
 
+    if (is_action != 0)
+        return is_action < 0 ? is_action : 0;
+    int has_replies = postbag__has_column(db, "inbox_dead_reply", "status");
     return SQL_FIND(db,
         has_replies ? SELECT_OTHER(IS_ANSWERER(HAS_DENIAL))
                     : SELECT_OTHER(IS_ANSWERER("0")),

@@ -21,12 +21,8 @@ static int is_plain(struct db *db, const struct consumer *who, int64_t arrival)
 {
     if (who == NULL || who->handler == NULL || who->slow != NULL)
         return 0;
-    if (!has_action_table(db))
-        return 1;
-    return SQL_FIND(db,
-        "SELECT 1 FROM main.inbox i WHERE arrival = ?1"
-        " AND NOT " ACTION_HAS_ROW("i"),
-        SQL_INT(arrival));
+    int is_action = postbag__action_has_row(db, arrival);
+    return is_action < 0 ? is_action : !is_action;
 }
 
 /* Adds the ending of a row that has failed or expired, as `ending` says.  Returns 1 if

@@ -182,6 +182,8 @@ struct action_survey {
 
 POSTBAG_CHECK int postbag__actions_survey(
     struct db *db, const struct moment *now, struct action_survey *out);
+/* Returns 1 if the row `arrival` is for an action or has been, 0, or an error. */
+POSTBAG_CHECK int postbag__action_has_row(struct db *db, int64_t arrival);
 /* Returns 1 if an action is running the command `arrival`, 0, or an error. */
 POSTBAG_CHECK int postbag__action_is_running(struct db *db, int64_t arrival);
 

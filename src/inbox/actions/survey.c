@@ -45,6 +45,16 @@ int postbag__actions_survey(
     return postbag__sql_end(&s, found);
 }
 
+int postbag__action_has_row(struct db *db, int64_t arrival)
+{
+    if (!has_action_table(db))
+        return 0;
+    return SQL_FIND(db,
+        "SELECT 1 FROM main.inbox i WHERE arrival = ?1"
+        " AND " ACTION_HAS_ROW("i"),
+        SQL_INT(arrival));
+}
+
 int postbag__action_is_running(struct db *db, int64_t arrival)
 {
     int found =

@@ -466,6 +466,27 @@ CASE(test_only_the_action_answers)
     assert_int_equal(mock.runs, 2);
 }
 
+static enum postbag_outcome succeed(
+    void *ctx, const struct postbag_command *cmd)
+{
+    (void)ctx, (void)cmd;
+    return POSTBAG_DONE;
+}
+
+CASE(test_rejection_of_an_action_does_not_yield_to_a_slow_part)
+{
+    const struct postbag_consumer_options once = {
+        .struct_size = sizeof(once), .max_attempts = 1};
+
+    mock.run = POSTBAG_REJECT;
+    open_program(d);
+    assert_ok(postbag_on_slow(d->p, "slow", "cmd/#", succeed, accept_all, d));
+    assert_ok(postbag_on_options(d->p, "slow", &once));
+    step_ms(d, 2000);
+    assert_string_equal(serve(d, "1"), "rejected: no");
+    assert_string_equal(serve(d, "1"), "rejected: no");
+}
+
 CASE(test_command_that_was_denied_before_the_registration_does_not_run)
 {
     second = reject;
