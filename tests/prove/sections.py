@@ -60,8 +60,8 @@ ROUNDS = (
              "|messages|promises|routes|slow_link|takeover|tls|writers)"),
      Section("backend", "backend_",
              "the back end and its fleet, on paho-mqtt 1.6 and 2",
-             share="backend_(fleet|lost_random|properties|remote_relay"
-             "|states_random)"),
+             share="backend_(actions_random|fleet|lost_random|properties"
+             "|remote_relay|states_random)"),
      Section("checker", "checker_",
              "random runs against strict models; flow through small disks"),
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"

@@ -4,8 +4,9 @@ relay, the broker and the back end are real, and the hardware is a mock. The
 programs are in the folder `firmware`."""
 import contextlib
 import os
+import shutil
+import signal
 import sqlite3
-import subprocess
 import sys
 import uuid
 from pathlib import Path
@@ -51,7 +52,11 @@ class Machine(stalls.Board):
         super().__init__(test, language, consumer="", **options)
         self.words = [*words, self.ini]
         self.program = None
-        self.env = {"PYTHONPATH": str(backend.ROOT / "port/python"),
+        self.processes = []
+        # Python compiles this copy only once, which saves time at each start.
+        shutil.copy(backend.ROOT / "port/python/postbag.py", self.folder)
+        self.env = {"PYTHONPATH": str(self.folder),
+                    "PYTHONDONTWRITEBYTECODE": "",
                     "NODE_PATH": str(backend.ROOT / "port/node"),
                     "PATH": f"{Path(self.command).parent}:"
                             + os.environ["PATH"],
@@ -75,6 +80,7 @@ class Machine(stalls.Board):
         process = self.test.keep(rig.Process(
             self.test.folder, name, words, self.env, cwd=self.folder))
         process.own_err = lambda: log.read_bytes()[start:].decode()
+        self.processes.append(process)
         return process
 
     def is_relaying(self):
@@ -98,13 +104,10 @@ class Machine(stalls.Board):
         self.start_program()
 
     def kill(self):
-        self.program.kill()
-        self.relay.kill()
-
-    def run(self, *words):
-        subprocess.run(words, cwd=self.folder, env=os.environ | self.env,
-                       stdout=subprocess.DEVNULL, timeout=rig.WAIT_S,
-                       check=True)
+        for process in self.processes:
+            process.signal(signal.SIGKILL)
+        while self.processes:
+            self.processes.pop().kill()
 
     def sql(self, statement, *values):
         return read(self.path, statement, *values)
@@ -132,8 +135,8 @@ class Machine(stalls.Board):
     def say_hello(self):
         """From a message, the server learns the gateway's version of MQTT, and
         that it is online."""
-        self.run(self.command, "put", "--config", self.ini,
-                 f"gw/{self.name}/data", "-m", "hello")
+        self.spawn("put", self.command, "put", "--config", self.ini,
+                   f"gw/{self.name}/data", "-m", "hello")
 
 
 class PoweredMachine(Machine):
@@ -197,7 +200,8 @@ class PoweredMachine(Machine):
             Path(f"{self.path}{suffix}").unlink(missing_ok=True)
         self.path.write_bytes(backup.read_bytes())
         self._sync_all()
-        self.run(self.command, "init", self.path)
+        init = self.spawn("init", self.command, "init", self.path)
+        self.test.assertEqual(init.popen.wait(rig.WAIT_S), 0, init.err())
 
 
 class Case(stalls.Case):
