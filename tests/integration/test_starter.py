@@ -214,7 +214,7 @@ class Readme(Copy):
         self.reader.commands(pages.only_block(
             README, "## An action", "sh"))
         self.reader.run(f"{BUILD} && {TEST}")
-        self.reader.run("! grep -q litres build/bin/firmware")
+        self.reader.run("! grep -q 'litres must' build/bin/firmware")
 
 
 if __name__ == "__main__":
