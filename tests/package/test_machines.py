@@ -94,7 +94,7 @@ class Stranger(Case):
             self.call("./boards/host/demo", **options)
         # The demo has used Debian's compiler, but the tests need a newer one.
         options["env"]["PATH"] = ":".join(
-            [*(os.path.dirname(shutil.which(name)) for name in ("cc", "cmake")),
+            [*(os.path.dirname(shutil.which(one)) for one in ("cc", "cmake")),
              options["env"]["PATH"]])
         self.assertRegex(self.call("./tests/run", **options), ALL_PASSED)
 
