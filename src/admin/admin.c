@@ -14,6 +14,7 @@
 #include "db/guard.h"
 #include "db/write_turn.h"
 #include "disk/disk.h"
+#include "inbox/actions/actions.h"
 #include "outbox/dest_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
@@ -132,6 +133,24 @@ int postbag__admin_hand_out(
         "admin: struct_size is unset or unsupported");
 }
 
+static int read_actions(
+    struct db *db, const struct moment *now, struct postbag_database *out)
+{
+    struct action_survey found;
+    int err = postbag__actions_survey(db, now, &found);
+
+    out->running_actions = found.running;
+    out->longest_action_ms = found.longest_ms;
+    (void)snprintf(
+        out->longest_action, sizeof(out->longest_action), "%s", found.longest);
+    if (found.waiting_ms >= out->oldest_due_age_ms) {
+        out->oldest_due_age_ms = found.waiting_ms;
+        (void)snprintf(out->oldest_due_consumer,
+            sizeof(out->oldest_due_consumer), ACTION_CONSUMER);
+    }
+    return err;
+}
+
 int postbag_admin_database(
     struct postbag_admin *a, struct postbag_database *out)
 {
@@ -149,6 +168,8 @@ int postbag_admin_database(
         err = postbag__kept_replies_read(&a->db, &now, &full);
     if (err == POSTBAG_OK)
         err = postbag__oldest_due_read(&a->db, &now, &full);
+    if (err == POSTBAG_OK)
+        err = read_actions(&a->db, &now, &full);
     if (err == POSTBAG_OK)
         err = postbag__dropped_tables_read(&a->db, &now, &full);
     postbag__rollback(&a->db);

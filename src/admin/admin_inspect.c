@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "base/abi.h"
 #include "base/error.h"
+#include "inbox/actions/actions.h"
 #include "inbox/consumer_store.h"
 #include "query/inspect_store.h"
 #include "query/report_store.h"
@@ -77,8 +78,12 @@ int postbag_admin_consumers(struct postbag_admin *a,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
 {
     const struct moment now = postbag__moment_now(a->port, a->boot);
+    struct action_survey actions;
+    int err = postbag__actions_survey(&a->db, &now, &actions);
 
-    return postbag__consumers_read(&a->db, &now, each, ctx);
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__consumers_read(&a->db, &now, actions.waiting_ms, each, ctx);
 }
 
 int postbag_admin_consumer_known(struct postbag_admin *a, const char *name)

@@ -5,6 +5,7 @@
 #ifndef POSTBAG_SRC_FINDINGS_H
 #define POSTBAG_SRC_FINDINGS_H
 
+#include "engine/inbound.h"
 #include "engine/losses.h"
 
 #define FINDING_INDEX(name, warning, critical) FINDING_##name,
@@ -35,7 +36,7 @@ void postbag__findings_take_stats(
  * fills *status, which the caller must have zeroed.  Returns an error only if the
  * status could not be read. */
 POSTBAG_CHECK int postbag__findings_read(struct findings *f,
-    const struct engine_context *ctx, const struct moment *now,
+    const struct inbound *in, const struct moment *now,
     struct postbag_status *status);
 /* Writes the JSON members "problems" and "losses" to `out`, each with a leading
  * comma.  An empty member is left out.  Returns a pointer to the end of the text.

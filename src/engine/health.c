@@ -53,7 +53,7 @@ static size_t describe(
     char unconfirmed[40] = "";
 
     postbag__rfc3339(now.wall_ms, at);
-    int err = postbag__findings_read(&h->findings, h->ctx, &now, &status);
+    int err = postbag__findings_read(&h->findings, h->inbound, &now, &status);
     h->read_us = now_us + greater(READ_US, status.unconfirmed * ROW_PAUSE_US);
     h->backlog = status.pending + status.unconfirmed;
     if (status.receipts)

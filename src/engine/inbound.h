@@ -33,6 +33,8 @@ struct inbound_ops {
     void (*free_consumers)(struct consumers *c);
     int (*queue_replies)(struct inbound *in, int64_t now_us, int did_change);
     void (*close_replies)(struct reply_queue *q);
+    int (*survey_actions)(
+        struct db *db, const struct moment *now, struct action_survey *out);
     /* Call the following functions only after `prepare` has succeeded. */
     void (*close)(struct inbound *in);
     void (*step)(struct inbound *in, enum link_change change, int64_t now_us);

@@ -38,8 +38,9 @@ POSTBAG_CHECK int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out);
 /* Calls `each` with the command counts of every consumer, for
  * postbag_admin_consumers.  It scans the inbox. */
+/* claimed_ms is the age of the oldest command that waits for an action. */
 POSTBAG_CHECK int postbag__consumers_read(struct db *db,
-    const struct moment *now,
+    const struct moment *now, int64_t claimed_ms,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
 
 /* Counts how many of the held messages are in the states retry, behind and suspect.

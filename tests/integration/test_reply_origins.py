@@ -161,6 +161,7 @@ class Waiting(Case):
         self.start()
         self.wait_kept(0)
         self.done("due")
+        self.db.wait_drained()  # The statement `reply` needs room.
         self.run_sql("sql", "reply", "done")
         self.assert_answered(main=["due", "kept", "kept", "sql"])
 

@@ -5,7 +5,7 @@ if(POSTBAG_SANITIZE STREQUAL "thread")
   return()
 endif()
 add_library(postbag_torture STATIC contract.c ending.c furnish.c injector.c
-  scenarios.c scenarios_admin.c scenarios_engine.c scenarios_inbox.c
+  scenarios.c scenarios_actions.c scenarios_admin.c scenarios_engine.c scenarios_inbox.c
   scenarios_receipts.c scenarios_remote.c scenarios_repair.c scenarios_requests.c scenarios_salvage.c
   scenarios_texts.c scenarios_upkeep.c scenarios_writer.c main.c fixture.c testdb.c
   torture.c)
@@ -35,7 +35,7 @@ postbag_add_torture(statements)
 postbag_wrap_sql(torture_statements)
 # All scenarios take a quarter of an hour, so the gate has those of the main paths.
 add_test(NAME torture_statements_share COMMAND torture_statements
-  put own_transaction claim pull inbox_add open relay commands)
+  put own_transaction claim pull inbox_add open relay commands action)
 set_tests_properties(torture_statements_share PROPERTIES PROCESSORS 3 COST 1000)
 postbag_add_torture(selftest)
 

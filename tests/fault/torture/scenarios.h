@@ -16,7 +16,7 @@ extern const struct scenario scenario_claim, scenario_claim_repeated,
 /* scenarios_engine.c */
 extern const struct scenario scenario_open, scenario_open_bare, scenario_relay,
     scenario_relay_large, scenario_relay_refused, scenario_relay_json,
-    scenario_commands, scenario_threads;
+    scenario_commands, scenario_action, scenario_threads;
 /* scenarios_upkeep.c */
 extern const struct scenario scenario_relay_upkeep, scenario_versions;
 /* scenarios_receipts.c */
