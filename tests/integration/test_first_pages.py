@@ -58,16 +58,16 @@ class Stop(Case):
     def lose_start(self, lines=START):
         """Without its deadline, only a cancel ends the start in time."""
         self.type(lines.replace("--ttl 30s", "", 1))
-        self.wait_command("wash", "sends > 0")
+        self.wait_command("water", "sends > 0")
 
-    def test_twelve_locks_pass_an_unanswered_wash(self):
+    def test_twelve_locks_pass_an_unanswered_start(self):
         self.start_relay("".join(
             f"[consumer lock{n}]\nexec = echo ok\n"
-            f"filter = gw/gw1/cmd/unlock{n}\n" for n in range(1, 13)))
+            f"filter = gw/gw1/cmd/unlock/{n}\n" for n in range(1, 13)))
         self.lose_start(SENDING)
         for n in range(1, 13):
-            self.wait_command(f"unlock{n}", "state = 'answered'")
-        self.wait_command("wash", "state = 'waiting'")
+            self.wait_command(f"unlock/{n}", "state = 'answered'")
+        self.wait_command("water", "state = 'waiting'")
 
     def test_stop_passes_a_lost_start_and_names_it(self):
         self.take("stop")
@@ -76,18 +76,19 @@ class Stop(Case):
         self.wait_command(
             "stop", "state = 'answered' AND (SELECT value FROM"
             " json_each(CAST(payload AS text))) = (SELECT id"
-            " FROM postbag_command WHERE name = 'wash' AND state = 'waiting')")
+            " FROM postbag_command WHERE name = 'water' AND sends > 0)")
+        self.wait_command("water", "state = 'waiting'")
 
     def test_same_key_waits_behind_a_lost_start_until_the_sql_cancels_it(self):
         self.take("stop")
         self.lose_start()
-        self.type(STOP.replace("--key stop", "--key wash"))
+        self.type(STOP.replace("--key stop", "--key water"))
         self.assertEqual(self.send("stop", "", "--key", "other")[0], ANSWERED)
-        self.wait_command("stop", "key = 'wash' AND sends = 0")
+        self.wait_command("stop", "key = 'water' AND sends = 0")
         update, = (code for code in pages.quoted(pages.FENCE.sub("", STOPPING))
                    if code.startswith("UPDATE"))
         self.sql(update)
-        self.wait_command("stop", "key = 'wash' AND state = 'answered'")
+        self.wait_command("stop", "key = 'water' AND state = 'answered'")
 
 
 class Repeat(Case):
