@@ -4,6 +4,9 @@
  * admin_dest.c. */
 #include "admin/admin.h"
 
+#include <stdio.h>
+
+
 #include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"

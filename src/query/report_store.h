@@ -37,8 +37,8 @@ POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,
 POSTBAG_CHECK int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out);
 /* Calls `each` with the command counts of every consumer, for
- * postbag_admin_consumers.  It scans the inbox. */
-/* claimed_ms is the age of the oldest command that waits for an action. */
+ * postbag_admin_consumers.  It scans the inbox.  claimed_ms is the age of the oldest
+ * claimed command that is not running. */
 POSTBAG_CHECK int postbag__consumers_read(struct db *db,
     const struct moment *now, int64_t claimed_ms,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
