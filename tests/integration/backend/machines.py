@@ -126,6 +126,10 @@ class Machine(stalls.Board):
             "SELECT 1 FROM inbox_action WHERE checked_version IS NOT"
             " (SELECT schema_version FROM pragma_schema_version)")
 
+    def log(self, event, command):
+        with open(self.folder / "hardware", "a", encoding="ascii") as file:
+            print(event, command, file=file)
+
     def logged(self, event):
         """The ids for which the hardware of pumps has logged this event."""
         lines = (self.folder / "hardware").read_text().split("\n")[:-1]

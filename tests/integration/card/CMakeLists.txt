@@ -16,3 +16,8 @@ foreach(length Short Long)
   set_tests_properties(integration_card_${name} PROPERTIES RUN_SERIAL ON)
 endforeach()
 postbag_label(prove integration_card_long)
+# It counts, so it needs no idle machine.  It runs the programs in backend/firmware.
+if(POSTBAG_WITH_TLS)
+  postbag_add_process_test(integration_card_syncs ${CMAKE_CURRENT_SOURCE_DIR}/run
+    Syncs)
+endif()
