@@ -6,7 +6,6 @@
 
 #include <stdio.h>
 
-
 #include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"

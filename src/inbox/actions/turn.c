@@ -153,6 +153,14 @@ int postbag__action_count(struct db *db, const struct action *a,
         " WHERE arrival = ?1",
         SQL_INT(row->arrival));
 
+    /* Other consumers must not answer for the action, even after a fallback. */
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db,
+            "UPDATE main.inbox SET response_topic = NULL"
+            " WHERE arrival BETWEEN ?1 - 32 AND ?1 + 32 AND +state = 'due'"
+            " AND (+source, +id) = (SELECT source, id FROM main.inbox"
+            "  WHERE arrival = ?1)",
+            SQL_INT(row->arrival));
     if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(db,

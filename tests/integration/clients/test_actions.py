@@ -132,6 +132,17 @@ class Actions(MockRelay):
         self.assertEqual(self.count("inbox WHERE attempts = 1"), 10)
         self.assertEqual(self.db.value("SELECT runs FROM inbox_action"), 10)
 
+    def test_copy_of_a_begun_command_has_nowhere_to_reply(self):
+        self.store("ok")
+        self.store("ok", consumer="audit")
+        self.store("other", consumer="audit")
+        self.app()
+        rig.wait_for(lambda: self.count("inbox WHERE state = 'done'"), "done")
+        self.assertEqual(
+            self.db.rows("SELECT id, response_topic FROM inbox"
+                         " WHERE consumer = 'audit' ORDER BY arrival"),
+            [("ok", None), ("other", "res")])
+
     def test_failure_of_record_never_denies_the_movement(self):
         cases = {"value,ok": DONE, "ok,reject": failed("the tank is low"),
                  "ok,throw": failed(), "ok,commit": failed(),
@@ -210,8 +221,8 @@ class Actions(MockRelay):
 
     def test_only_its_own_reject_lets_recover_deny_the_movement(self):
         for id in "value", "reject", "parse", "put":
-            self.store(id, state="claimed", attempts=1, due_ms=0, expires_ms=1,
-                       boot=OTHER_BOOT)
+            self.store(id, state="claimed", attempts=1, due_boot=bytes(16),
+                       due_ms=0, expires_ms=1, boot=OTHER_BOOT)
         self.db.run(FULL)
         self.app(recover=True)
         self.assertEqual(
@@ -340,6 +351,7 @@ class Actions(MockRelay):
     def test_command_that_another_process_has_ended_stays_so(self):
         self.hold()
         self.db.run("UPDATE inbox SET state = 'dead', processed_ms = 1,"
+                    " due_boot = NULL,"
                     " due_ms = NULL, error = 'ended' WHERE id = 'hold'")
         self.go()
         self.endings()

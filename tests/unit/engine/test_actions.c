@@ -487,6 +487,18 @@ CASE(test_rejection_of_an_action_does_not_yield_to_a_slow_part)
     assert_string_equal(serve(d, "1"), "rejected: no");
 }
 
+/* Release 0.12.0 would send the puller's rejection, if the copy had a response topic. */
+CASE(test_unhandled_copy_of_a_begun_command_has_nowhere_to_reply)
+{
+    open_program(d);
+    assert_ok(postbag_on(d->p, "pulled", "cmd/#", NULL, NULL));
+    step_ms(d, 2000);
+    interrupt(d, "1");
+    assert_string_equal(
+        inbox(d, "consumer || ifnull('>' || response_topic, '')"),
+        "commands>res pulled");
+}
+
 CASE(test_command_that_was_denied_before_the_registration_does_not_run)
 {
     second = reject;
