@@ -165,6 +165,8 @@ class Ejabberd(rig.Process):
 
 
 class Aedes(rig.Process):
+    """It stays at version 1, as our only real broker that lacks MQTT 5."""
+
     MOCK = ("closetopic=no", "ackdelay=5", "v3only=1")
 
     def __init__(self, folder):
