@@ -28,12 +28,12 @@ SECOND_COPY = 3  # an exit code
 # firmware/pumps.py describes the actions, and these ways in which they go.
 ACTIONS = "dose", "fill"
 HOWS = "ok", "reject", "jam", "unbooked", "early", "crash", "late", "surge"
-# Each machine must have shown each of these. The fault beside it, or any
-# command from the deck, can make up for one that is missing.
+# Each machine must have shown each of these. The step beside it makes up for
+# one that is missing.
 EVIDENCE = {
-    "answered": "cancel", "rejected": "cancel", "expired": "cancel",
+    "answered": "cancel", "rejected": "sell_reject", "expired": "cancel",
     "unknown": "kill_program", "killed in a move": "kill_program",
-    "recovered": "kill_program", "lost writes": "cut_power",
+    "recovered": "sell_late", "lost writes": "cut_power",
     "rebooted": "cut_power", "refused a copy": "start_copy",
     "restored a move in place": "restore_in_place",
     "restored a move by file": "restore_file", "audited": "cancel"}
@@ -155,6 +155,14 @@ class Episode(machines.Case):
         return [self.sell(machine, name, ttl_s=ttl_s,
                           key=f"key{len(self.commands)}")
                 for ttl_s in (20, 20, 20, 0.3)]
+
+    def sell_reject(self, machine):
+        command = self.sell(machine, "dose", "reject")
+        self.go_on(2, lambda: command in self.ever("rejected"))
+
+    def sell_late(self, machine):
+        command = self.sell(machine, "fill", "late")
+        self.go_on(2, lambda: command in self.ever("answered"))
 
     def await_move(self, machine, commands):
         """Returns those of `commands` that have begun, as soon as one has."""
@@ -295,12 +303,13 @@ class Episode(machines.Case):
 
     # ---- an episode ----
 
-    def play(self, steps):
+    def play(self, steps, buyers=()):
+        """After each step, each of `buyers` gets a command from its deck."""
         for fault, machine in self.shuffled(steps):
             self.mend_link(machine)
             self.note(machine, fault)
             getattr(self, fault)(machine)
-            for each in self.boards:
+            for each in buyers:
                 self.sell_one(each)
             self.go_on(0.1)
             self.assert_states_are_true()
@@ -326,7 +335,8 @@ class Episode(machines.Case):
     def check_episode(self):
         try:
             for _ in range(ROUNDS):
-                self.play(itertools.product(self.FAULTS, self.boards))
+                self.play(itertools.product(self.FAULTS, self.boards),
+                          self.boards)
             for _ in range(SPARE_ROUNDS):
                 self.play((EVIDENCE[what], self.machines[name])
                           for name, what in self.lacks())
