@@ -77,8 +77,8 @@ class Repeats(ConsumerCase):
     def test_restore_does_not_repeat_the_only_attempt(self):
         self.begin([], "max_attempts = 1")
         self.running.stop()
-        self.running = self.relay(
-            self.mosquitto.port, more=ENGINE + "[consumer a]\nfilter = cmd/a\n")
+        pulled = ENGINE + "[consumer a]\nfilter = cmd/a\n"
+        self.running = self.relay(self.mosquitto.port, more=pulled)
         self.send("a", "1")
         self.wait_for_inbox("state", ("due",))
         with contextlib.closing(sqlite3.connect(self.db)) as db:
