@@ -15,18 +15,33 @@ static int open_file(sqlite3 **out, const char *path, int flags)
                         : sqlite3_open_v2(path, out, flags, NULL);
 }
 
+/* Only a new file inherits the database's access.  The port opens and closes the file for
+ * that, which would drop a lock that this process has on it. */
+static int open_or_create(sqlite3 **out, struct db *db,
+    const struct postbag_port *port, const char *path)
+{
+    int rc = open_file(out, path, SQLITE_OPEN_READWRITE);
+
+    if (rc != SQLITE_CANTOPEN)
+        return rc;
+    postbag__file_lock_release(*out);
+    rc = open_file(out, path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+    if (rc == SQLITE_OK)
+        postbag__side_inherit(port, postbag__db_path(db), path);
+    return rc;
+}
+
 int postbag__file_lock_take(sqlite3 **out, struct db *db,
     const struct postbag_port *port, const char *suffix, int wait_ms)
 {
     char *path = sqlite3_mprintf("%s%s", postbag__db_path(db), suffix);
-    int rc = open_file(out, path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+    int rc = open_or_create(out, db, port, path);
     int err = POSTBAG_OK;
 
     /* On a read-only file, BEGIN EXCLUSIVE would succeed without the lock. */
     if (rc == SQLITE_OK && sqlite3_db_readonly(*out, "main") != 0)
         rc = SQLITE_READONLY;
     if (rc == SQLITE_OK) {
-        postbag__side_inherit(port, postbag__db_path(db), path);
         (void)sqlite3_busy_timeout(*out, wait_ms);
         rc = sqlite3_exec(*out, "PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE",
             NULL, NULL, NULL);

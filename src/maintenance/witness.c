@@ -448,9 +448,12 @@ void postbag__witness_step(
     if (w->path == NULL)
         return;
     watch_progress(w, newest, force);
-    if ((newest <= w->current.newest && w->progress == w->current.progress &&
-            w->runs == w->current.runs) ||
-        (now_us < w->next_us && !force))
+    int has_news =
+        newest > w->current.newest || w->progress != w->current.progress;
+
+    /* An action's attempt is noted at once, since a missed restore would repeat it. */
+    if (w->runs == w->current.runs &&
+        (!has_news || (now_us < w->next_us && !force)))
         return;
     w->current.newest = greater(newest, w->current.newest);
     w->current.progress = w->progress;

@@ -4,6 +4,8 @@
  * going back to a copy of the database from the middle of an attempt. */
 #include "command_fixture.h"
 
+#include <fcntl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "postbag/admin.h"
@@ -513,6 +515,24 @@ CASE(test_command_that_was_denied_before_the_registration_does_not_run)
     assert_int_equal(mock.runs, 0);
 }
 
+/* A process does not see its own locks, so a child looks. */
+static void expect_locked_for_other_processes(struct engine_fixture *d)
+{
+    char path[sizeof(d->t.path) + 16];
+    int status = -1;
+
+    (void)snprintf(path, sizeof(path), "%s-actions", d->t.path);
+    pid_t child = fork();
+    if (child == 0) {
+        struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+
+        _exit(fcntl(open(path, O_RDONLY | O_CLOEXEC), F_GETLK, &lock) != 0 ||
+              lock.l_type != F_WRLCK);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
 CASE(test_second_copy_and_bad_registrations_are_refused)
 {
     struct postbag_config c = d->c;
@@ -520,7 +540,9 @@ CASE(test_second_copy_and_bad_registrations_are_refused)
     unsigned destroyed = 0;
     struct fake_transport *t = fake_transport_new();
 
+    d->sim.port.inherit_access = postbag_linux_port()->inherit_access;
     open_program(d);
+    expect_locked_for_other_processes(d);
     assert_int_equal(postbag_on_action(d->p, "dose", &action), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_action(d->p, "a/#", &action), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_action(d->p, "", &action), POSTBAG_EINVAL);
@@ -529,6 +551,7 @@ CASE(test_second_copy_and_bad_registrations_are_refused)
     assert_ok(postbag_open(&other, &c, NULL));
     assert_int_equal(postbag_on_action(other, "b", &action), POSTBAG_EBUSY);
     postbag_close(other);
+    expect_locked_for_other_processes(d);
     step_ms(d, 10);
     assert_int_equal(postbag_on_action(d->p, "b", &action), POSTBAG_ESTATE);
 }
@@ -556,6 +579,26 @@ CASE(test_restore_repeats_no_action)
     expect_no_repeat_after_restore(d);
 }
 
+CASE(test_restore_that_the_relay_has_not_seen_yet_denies_no_action)
+{
+    start(d);
+    for (int is_claimed = 0; is_claimed < 2; is_claimed++) {
+        const char *id = is_claimed ? "claimed" : "due";
+
+        send_dose(d, id, 600);
+        if (is_claimed)
+            claim_all(d);
+        back_up(d);
+        settle(d);
+        step_ms(d, 700000);
+        transfer(d->t.app, copy);
+        work_all(d);
+        step_ms(d, 10000);
+        assert_int_equal(mock.runs, 1 + is_claimed);
+        assert_string_equal(told(d, id), "expired: its work had begun");
+    }
+}
+
 CASE(test_restore_repeats_no_slow_part_with_one_attempt)
 {
     use_slow_part(1);
@@ -577,6 +620,27 @@ CASE(test_restore_while_stopped_repeats_no_slow_part_with_one_attempt)
     assert_string_equal(told(d, "1"),
         "rejected: its work had begun; unknown " BEGUN
         "; the database was restored");
+}
+
+/* A killed relay writes no last witness, so the one from before the stop is put back. */
+CASE(test_restore_after_a_kill_repeats_no_action)
+{
+    char witness[sizeof(d->t.path) + 16];
+    char saved[sizeof(d->t.path) + 16];
+
+    (void)snprintf(witness, sizeof(witness), "%s-witness", d->t.path);
+    (void)snprintf(saved, sizeof(saved), "%s-saved", d->t.path);
+    start(d);
+    send_dose(d, "1", 600);
+    back_up(d);
+    settle(d);
+    assert_ok(rename(witness, saved));
+    kill_at_backup(d);
+    assert_ok(rename(saved, witness));
+    start(d);
+    settle(d);
+    assert_int_equal(mock.runs, 1);
+    assert_string_equal(told(d, "1"), BEGUN "; the database was restored");
 }
 
 static enum postbag_outcome run_without_a_message(
