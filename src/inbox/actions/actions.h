@@ -154,9 +154,10 @@ POSTBAG_CHECK int postbag__action_release(
 
 /* ---- the relay's part (watch.c), on the engine's thread ---- */
 
-/* The caller sets the first three fields, and zeroes the rest. */
+/* The caller sets all fields but the last, which it zeroes. */
 struct action_watch {
     struct lease *lease;
+    const struct consumers *consumers;
     /* Notes the commands as restored, if the database has gone back in time. */
     int (*check_restore)(void *arg);
     void *arg;

@@ -96,7 +96,7 @@ static int open_list(
     return err != POSTBAG_EBUSY
                ? err
                : postbag__fail(&db->fault, err,
-                     "another program already has actions on this database");
+                     "a program with actions is already running");
 }
 
 int postbag__actions_add(struct actions **all, struct db *db,

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* The relay's work for actions.  It is the same whichever program runs them, and goes on
  * while that program is busy or down. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/topicfilter.h"
+#include "base/utf8.h"
 #include "db/db.h"
 #include "db/write_turn.h"
 #include "inbox/actions/actions.h"
@@ -74,6 +79,38 @@ static int needs_check(struct db *db, int64_t *version_out)
         SQL_INT(*version_out));
 }
 
+/* Warns of each newly registered action whose commands go to a narrower consumer.  Its
+ * topic is known only if the filter has the usual form, as gw/gw1/cmd/# has. */
+static int warn_of_hidden(const struct action_watch *w)
+{
+    const struct consumer *host =
+        postbag__consumers_find(w->consumers, ACTION_CONSUMER);
+    char topic[512];
+    struct stmt s;
+
+    if (host == NULL)
+        return POSTBAG_OK;
+    const char *prefix = postbag__filter_topics(host->filter);
+    int found = SQL_SELECT(w->lease->db, &s,
+        "SELECT name FROM main.inbox_action"
+        " WHERE is_registered AND checked_version IS NULL");
+    for (; found == 1; found = postbag__row(&s)) {
+        const char *name = postbag__col_string(&s, 0);
+
+        (void)snprintf(topic, sizeof(topic), "%.*s%s",
+            (int)strcspn(prefix, "+#"), prefix, name);
+        if (!postbag__filter_matches(host->filter, topic) ||
+            !postbag__consumer_yields(w->consumers, host, topic))
+            continue;
+        postbag__printable(topic, sizeof(topic), name);
+        postbag__log(w->lease->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
+            "action %s gets no commands, because a consumer with a narrower"
+            " filter takes them",
+            topic);
+    }
+    return postbag__sql_end(&s, found);
+}
+
 /* `version` was read before the check for a restore, so a later restore shows. */
 static int note_checked(
     struct db *db, const struct inbox_now *now, int64_t version)
@@ -128,6 +165,8 @@ static int write_changes(struct action_watch *w, int is_check, int64_t version)
         return err;
     struct inbox_now now = postbag__inbox_now(l->shared->port, l->boot);
     if (is_check)
+        err = warn_of_hidden(w);
+    if (is_check && err == POSTBAG_OK)
         err = note_checked(l->db, &now, version);
     if (err == POSTBAG_OK)
         err = expire(l->db, &now, &expired);

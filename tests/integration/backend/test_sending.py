@@ -165,6 +165,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
                 sent.properties["id"], status=reference, reason=reason))
         pay(4, "late", age_s=60)
         pay(5, "done")
+        pay(6, "future", age_s=-3600)
         self.assertEqual(self.due(commands.QUEUE), [])
         self.assertEqual(self.states("commands"),
                          ["answered", "rejected", "unknown", "expired"])
@@ -173,8 +174,9 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
             for _ in range(2):
                 example["refund_failures"](db, provider)
         self.assertCountEqual(provider.refund.mock_calls, [
-            mock.call("rejected", idempotency_key=recipe_id("unlock", 2)),
-            mock.call("late", idempotency_key=recipe_id("unlock", 4))])
+            mock.call("rejected", idempotency_key="rejected"),
+            mock.call("late", idempotency_key="late"),
+            mock.call("future", idempotency_key="future")])
 
 
 if __name__ == "__main__":

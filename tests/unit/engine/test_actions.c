@@ -533,6 +533,22 @@ static void expect_locked_for_other_processes(struct engine_fixture *d)
     assert_int_equal(status, 0);
 }
 
+CASE(test_action_that_a_narrower_consumer_hides_is_reported_once)
+{
+    const struct postbag_consumer_options yields = {
+        .struct_size = sizeof(yields), .yield_to_narrower = 1};
+
+    open_program(d);
+    assert_ok(postbag_on_options(d->p, "commands", &yields));
+    assert_ok(postbag_on(d->p, "audit", "cmd/dose", accept_all, d));
+    assert_ok(postbag_on_action(d->p, "other", &action));
+    step_ms(d, 2000);
+    sql_run(d->t.app, "CREATE TABLE later(x)");
+    step_ms(d, 2000);
+    assert_int_equal(times_logged("gets no commands"), 1);
+    assert_int_equal(times_logged("action dose gets no commands"), 1);
+}
+
 CASE(test_second_copy_and_bad_registrations_are_refused)
 {
     struct postbag_config c = d->c;
