@@ -21,6 +21,40 @@ enum { ROW_PAUSE_US = 2000 };
  * After an outage, that link usually comes up a little later than the outbound
  * link. */
 enum { INBOUND_GRACE_MS = 10000 };
+enum { SCHEMA_CHECK_US = 1000 * 1000 };
+
+/* ---- changes of the schema ---- */
+
+/* A program may change its schema all the time.  So the pause doubles until only the
+ * periodic messages remain.  Two intervals without a change reset it. */
+static void note_migration(struct health *h, int64_t now_us)
+{
+    int64_t interval_us = (int64_t)h->ctx->config->health_interval_s * 1000000;
+
+    if (now_us - h->migrated_us > 2 * interval_us)
+        h->migration_pause_us = 0;
+    h->migration_pause_us =
+        lesser(greater(2 * h->migration_pause_us, REST_US), interval_us);
+    h->migrated_us = now_us;
+    h->schema_us = now_us + h->migration_pause_us;
+}
+
+/* The server needs a new mark after a change of the schema.  This sets no timer, since
+ * the engine steps every poll_ms, and it reads only after a commit.  If the firmware
+ * has said that the network is gone, a message might wake its modem. */
+static int needs_mark(struct health *h, int64_t now_us)
+{
+    const struct inbound *in = h->inbound;
+
+    if (in->receiver == NULL || now_us < h->schema_us || h->link->hold_us != 0)
+        return 0;
+    unsigned version = postbag__db_data_version(h->ctx->db);
+    if (version == h->data_version)
+        return 0;
+    h->data_version = version;
+    h->schema_us = now_us + SCHEMA_CHECK_US;
+    return in->ops->is_mark_outdated(&in->run);
+}
 
 /* ---- the payload ---- */
 
@@ -94,9 +128,12 @@ static size_t add_mark(struct health *h, int64_t now_us, size_t len)
 {
     struct inbound *in = h->inbound;
     char mark[MARK_SIZE] = "";
+    int64_t schema = in->run.marked_schema;
 
     if (in->receiver != NULL)
         in->ops->make_mark(&in->run, now_us, mark);
+    if (schema != 0 && schema != in->run.marked_schema)
+        note_migration(h, now_us);
     h->reported.has_run = in->run.number != 0;
     if (mark[0] == '\0')
         return len;
@@ -291,6 +328,8 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
         return;
     take_findings(h, now_us, stalled, &stats);
     if (now_us >= backlog_us(h) && has_drained(h, now_us))
+        h->due_us = 0;
+    if (needs_mark(h, now_us))
         h->due_us = 0;
     if (now_us >= h->read_us && now_us < next_us(h))
         (void)describe(h, now_us, &stats); /* to refresh h->findings */

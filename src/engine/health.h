@@ -64,6 +64,13 @@ struct health {
     /* When the backlog may be read again, and db->commits when it was last read. */
     int64_t backlog_us;
     uint32_t commits;
+    /* When the schema may next be compared with the mark's, and the database's
+     * version at the last comparison. */
+    int64_t schema_us;
+    unsigned data_version;
+    /* When a health message last followed a change of the schema, and the pause
+     * before the next change may cause one. */
+    int64_t migrated_us, migration_pause_us;
     /* PUBACK deadline; 0 if no health message is in flight */
     int64_t answer_us;
     /* The serial number of the last outbox send before the health message.  It is 0

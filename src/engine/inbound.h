@@ -43,6 +43,7 @@ struct inbound_ops {
     void (*report)(const struct inbound *in, struct live_facts *facts);
     int (*add_run)(struct inbox_run *r, int64_t epoch);
     void (*make_mark)(struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
+    int (*is_mark_outdated)(const struct inbox_run *r);
     int (*start_workers)(struct worker_pool *pool);
     void (*stop_workers)(struct worker_pool *pool);
     int (*run_one)(struct worker_pool *pool, int *did_out);

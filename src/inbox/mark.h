@@ -44,6 +44,7 @@ struct inbox_run {
         retry_us;   /* when to store the run after a busy lock, or INT64_MAX */
     int64_t epoch;  /* of the last call of postbag__run_add */
     int64_t number; /* a rowid of the present run, or 0 if it is not stored */
+    int64_t marked_schema; /* the schema_version of the last whole mark, or 0 */
 };
 
 /* Call this in the transaction that acquires the lease, so that no epoch lacks its
@@ -57,5 +58,7 @@ int64_t postbag__run_deadline(const struct inbox_run *r);
  * stream if that fails, and "" if the relay answers no requests. */
 void postbag__mark_make(
     struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
+/* Returns 1 if the schema has changed since the last mark, which then proves nothing. */
+int postbag__mark_is_outdated(const struct inbox_run *r);
 
 #endif

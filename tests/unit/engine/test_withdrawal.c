@@ -396,6 +396,17 @@ CASE(test_migration_begins_a_new_run_with_the_next_report)
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
 }
 
+CASE(test_migration_causes_a_report)
+{
+    d->c.health_interval_s = 3600;
+    start_and_mark(d);
+    sql_run(d->t.app, "CREATE TABLE added(x)");
+    step_ms(d, 10000);
+    assert_int_equal(fake_count(d->out, "health"), 2);
+    note_mark();
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
 CASE(test_image_from_before_the_run_does_not_fit)
 {
     start(d);
@@ -600,6 +611,55 @@ CASE(test_idle_relay_stores_one_run_for_each_start_and_keeps_few)
     assert_string_equal(
         sql_text(d->t.app, "SELECT consumer FROM inbox_run ORDER BY 1"),
         "a postbag");
+}
+
+/* Runs this SQL every 20 s, and returns the number of reports in that time. */
+static size_t reports_during(
+    struct engine_fixture *d, const char *sql, int intervals)
+{
+    size_t before = fake_count(d->out, "health");
+
+    for (int i = 0; i < 60 * intervals; i++) {
+        sql_run(d->t.app, "%s", sql);
+        step_ms(d, 20000);
+    }
+    return fake_count(d->out, "health") - before;
+}
+
+CASE(test_endless_migrations_soon_cause_no_further_reports)
+{
+    const char *change = "CREATE TABLE brief(x); DROP TABLE brief";
+
+    d->c.health_interval_s = 1200;
+    sql_run(d->t.app, "CREATE TABLE added(x)");
+    start(d);
+    assert_int_equal(reports_during(d, "INSERT INTO added VALUES (1)", 1), 1);
+    assert_in_range(reports_during(d, change, 2), 3, 12);
+    assert_int_equal(reports_during(d, change, 2), 2);
+    assert_int_equal(reports_during(d, "SELECT 1", 4), 4);
+    size_t before = fake_count(d->out, "health");
+    for (size_t i = 1; i <= 2; i++) {
+        sql_run(d->t.app, "%s", change);
+        step_ms(d, 20000);
+        assert_int_equal(fake_count(d->out, "health"), before + i);
+    }
+}
+
+CASE(test_migration_is_reported_only_when_a_sleeping_link_is_back)
+{
+    d->c.health_interval_s = 3600;
+    start(d);
+    postbag_link_hint(d->p, 0);
+    step_ms(d, 60000);
+    size_t reports = fake_count(d->out, "health");
+    sql_run(d->t.app, "CREATE TABLE added(x)");
+    int64_t version = schema_version(d);
+    step_ms(d, 1800000);
+    assert_int_equal(fake_count(d->out, "health"), reports);
+    assert_int_equal(schema_version(d), version);
+    postbag_link_hint(d->p, 1);
+    step_ms(d, 10000);
+    assert_int_equal(fake_count(d->out, "health"), reports + 1);
 }
 
 CASE(test_relay_without_requests_stores_no_run)
