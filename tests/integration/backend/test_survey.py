@@ -13,6 +13,7 @@ import mqttwire
 import rig
 import workers
 from postbag_backend.protocol.topics import Topics
+from postbag_backend.store import commands
 from postbag_backend.worker import prune, survey
 from samples import bare, health, message
 from test_tables import Tables
@@ -83,6 +84,26 @@ class Rules(Tables):
         self.receive(report(-1))
         self.assertEqual(self.online(), ["a"])
 
+    def sends(self):
+        """Lets each resend be due, and returns the sends by gateway."""
+        for _ in range(6):
+            self.sql("UPDATE postbag_command SET resend_ms = 0")
+            commands.take_due(self.db, Topics(), 3600, True, lambda _: None)
+        return dict(self.sql("SELECT gateway, sends FROM postbag_command"))
+
+    def test_silence_holds_back_commands_only_if_reports_are_missing(self):
+        self.receive(live(report(0, "stopped")))
+        self.sql("UPDATE postbag_report SET reported_ms = {now} - 9000000")
+        self.receive(message(1, gateway="quiet"), live(report(0, "missing")),
+                     message(1, gateway="stopped"), message(1, gateway="left"))
+        self.receive(live(will("left")))
+        self.later(901)
+        for name in "quiet", "stopped", "missing", "left", "unheard":
+            self.sql("INSERT INTO postbag_command(gateway, name)"
+                     " VALUES (?, 'dose')", name)
+        self.assertEqual(self.sends(), {"quiet": 4, "stopped": 4, "missing": 0,
+                                        "left": 0, "unheard": 0})
+
     def test_old_report_or_will_adds_no_gateway(self):
         self.receive(report(901), message(1, gateway="c"), will("b"))
         self.assertEqual(self.sql("SELECT name FROM postbag_gateway"), ["c"])
@@ -114,6 +135,18 @@ class Sqlite(Rules, unittest.TestCase):
         durations, whole_s = self.survey(0.02)
         self.assertLess(max(durations[1:]), 0.3)
         self.assertLess(sum(durations), whole_s / 3)
+
+    def test_unknown_name_is_fetched_once_and_without_the_fleet(self):
+        self.receive(health(gateway="known"))
+        link = mock.Mock(is_unsubscribing=False, fetch_s=0)
+        tested = survey.Survey(Topics())
+        for name in "known", "typo", "typo", "a/#":
+            self.sql("INSERT INTO postbag_command(gateway, name)"
+                     " VALUES (?, 'dose')", name)
+        for now in range(1, 100):
+            with mock.patch("time.monotonic", return_value=now):
+                tested.step(self.db, link, has_waiting=True)
+        link.fetch_retained.assert_called_once_with(["gw/typo/health"])
 
     def test_quick_subscriptions_cause_no_rest(self):
         self.assertLess(self.survey(0.0003)[1], 2)
@@ -192,6 +225,19 @@ class Workers(workers.Case):
         self.send(*[message(1)] * 1200, report(0, "b"))
         self.mosquitto.wait_err("being dropped")
         worker.resume()
+        self.wait_count("postbag_command WHERE sends > 0", 1)
+
+    def test_command_for_an_unknown_gateway_fetches_its_report(self):
+        """The gateway is newer than the backup, and has nothing to say."""
+        self.use_a_small_queue()
+        self.call("init", "--db", self.url)
+        self.command("absent")
+        self.worker()
+        self.mosquitto.wait_err("Sending UNSUBACK")
+        self.send(report(0, "new"))
+        self.wait_count(ONLINE, 1)
+        self.server.sql("DELETE FROM postbag_gateway")
+        self.command("new")
         self.wait_count("postbag_command WHERE sends > 0", 1)
 
     def test_later_survey_does_not_repeat_a_will(self):

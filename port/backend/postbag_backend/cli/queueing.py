@@ -14,7 +14,7 @@ from ..model import Error
 from ..protocol.settings_document import FLEET
 from ..protocol.topics import MAX_NAME_LENGTH
 from ..report import plural, safe
-from ..store.commands import Queue
+from ..store.commands import MAY_LISTEN, Queue
 from ..store.listing import FLEET_MARK, Selection
 
 EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
@@ -87,12 +87,12 @@ def _fleet_id(given_id: str, gateway: str) -> str:
 def warn_if_absent(db: Database, queue: Queue, gateway: str) -> None:
     """Says why a new row is not sent at once."""
     if gateway == FLEET:
-        (away,), = db.run("SELECT count(*) FROM postbag_presence"
-                          " WHERE name <> '' AND NOT online")
+        (away,), = db.run("SELECT count(*) FROM postbag_presence AS g"
+                          f" WHERE name <> '' AND NOT {MAY_LISTEN}")
         if away:
             log.warning("the %s waits for the return of %s", queue.noun,
                         plural(away, "gateway"))
-    elif not (found := db.run("SELECT online FROM postbag_presence"
+    elif not (found := db.run(f"SELECT {MAY_LISTEN} FROM postbag_presence AS g"
                               " WHERE name = ?", gateway)):
         log.warning("%s has never been seen; the %s waits for it. If the name"
                     " is wrong, `forget` it", safe(gateway), queue.noun)

@@ -4,6 +4,9 @@
 Reports and wills have no receipt. The survey asks for a few gateways at a time
 and by name. A wildcard would overflow the broker's queue, and would return the
 forgotten gateways too.
+
+A gateway that is newer than the database's backup has no row, and may have
+nothing to say. So its report is also fetched when a command first names it.
 """
 import logging
 import time
@@ -32,6 +35,13 @@ SELECT name FROM (
   UNION ALL SELECT name, CASE WHEN online THEN 2 ELSE 1 END
     FROM postbag_presence) AS names
 GROUP BY name ORDER BY min(turn), name"""
+UNKNOWN = """
+SELECT gateway FROM (
+  SELECT gateway FROM postbag_command WHERE state = 'waiting'
+  UNION SELECT gateway FROM postbag_request WHERE state = 'waiting') AS named
+WHERE NOT EXISTS (SELECT 1 FROM postbag_gateway WHERE name = gateway)"""
+# The search for such names has this pause, and this share of the time at most.
+SEARCH_S, SEARCH_SHARE = 1, 0.01
 log = logging.getLogger(__name__)
 
 
@@ -42,8 +52,9 @@ class Survey:
         self._topics = topics
         self._names: deque[str] = deque()
         self._with_will: set[str] = set()  # at their last fetch
+        self._unknown: set[str] = set()  # at the last search
         self._is_wanted = self._is_fetching = False
-        self._start_at = self._step_at = 0.0
+        self._start_at = self._step_at = self._search_at = 0.0
         self._step_size = STEP_GATEWAYS
         self._breaks = 0  # of connections, in successive fetches
 
@@ -78,8 +89,10 @@ class Survey:
         self._with_will.add(name)
         return is_new
 
-    def step(self, db: Database, link: broker.Connection) -> None:
-        """Call this only while the worker keeps up."""
+    def step(self, db: Database, link: broker.Connection,
+             has_waiting: bool = False) -> None:
+        """Call this only while the worker keeps up. `has_waiting` says whether
+        a command or a request waits."""
         if not link.subscribed or link.is_unsubscribing:
             return
         if self._is_fetching:
@@ -90,6 +103,10 @@ class Survey:
         if (self._is_wanted and not self._names
                 and time.monotonic() >= self._start_at):
             self._start(db)
+        if not has_waiting:
+            self._unknown.clear()
+        elif self._breaks < MOST_BREAKS:
+            self._add_unknown(db)
         if count := min(len(self._names), self._step_size):
             self._is_fetching, self._step_at = True, time.monotonic()
             link.fetch_retained([
@@ -100,6 +117,17 @@ class Survey:
         self._step_at += fetch_s + min(PAUSE_FACTOR * fetch_s, LONGEST_PAUSE_S)
         size = int(self._step_size * STEP_S / max(fetch_s, STEP_S / 2))
         self._step_size = min(max(size, broker.MOST_FILTERS), STEP_GATEWAYS)
+
+    def _add_unknown(self, db: Database) -> None:
+        if (began := time.monotonic()) < self._search_at:
+            return
+        with db.transaction(write=False):
+            unknown = {name for name, in db.run(UNKNOWN) if _is_level(name)}
+        if new := unknown - self._unknown:
+            self._names.extendleft(new.difference(self._names))
+        self._unknown = unknown
+        self._search_at = began + max(
+            SEARCH_S, (time.monotonic() - began) / SEARCH_SHARE)
 
     def _start(self, db: Database) -> None:
         with db.transaction(write=False):
