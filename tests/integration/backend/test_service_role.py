@@ -88,6 +88,21 @@ class New(test_restores_relay.Case):
         self.assertEqual(self.sql("SELECT id FROM postbag_command WHERE"
                                   " sends > 0 OR state = 'waiting'"), [("z",)])
 
+    def test_cancelled_commands_expire_at_their_deadline(self):
+        """The gateway takes requests, but is away."""
+        self.run_worker()
+        self.sql("INSERT INTO postbag_gateway(name) VALUES ('a')")
+        self.sql("INSERT INTO postbag_inbox_mark VALUES ('a', '9f9f9f-1-0')")
+        self.as_shop("send a pump --id x --ttl 4s")
+        self.as_shop("cancel a x")
+        self.as_shop("send a start --id run-17 --ttl 2s")
+        self.run_as_shop(CANCEL)
+        for command in "x", "run-17":
+            self.wait_state(command, "expired")
+        self.assertEqual(self.sql(
+            "SELECT id FROM postbag_command JOIN postbag_deadline AS d"
+            " USING (id) WHERE settled_ms < d.expires_ms"), [])
+
     def test_role_writes_no_state_and_no_proof(self):
         self.assertEqual(
             set(self.run_as_shop(WRITABLE)),

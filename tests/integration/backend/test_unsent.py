@@ -89,6 +89,7 @@ class Rules(Case):
         self.a.is_migrated = True
         self.come_back(self.a)
         self.cancel("reused", "x")
+        self.sql("DELETE FROM postbag_kept_reply")  # Its week is over.
         prune.tidy(self.db)
         self.assertEqual(self.after_deadline(), "expired")
         self.assertEqual(self.counts(), {"unknown": 2, "expired": 1})
@@ -148,6 +149,17 @@ class Rules(Case):
         self.assertEqual(self.after_deadline(), "unknown")
         prune.tidy(self.db)
         self.assertEqual(self.sql("SELECT id FROM postbag_unsent"), [])
+
+    def test_word_that_has_not_changed_the_time_holds_too(self) -> None:
+        """The last release skips a locked command when its answer comes. A
+        reply can come in the millisecond of the cancel."""
+        self.cancel("x")
+        self.sql("UPDATE postbag_request SET state = 'answered', reply = ?",
+                 b'{"command":"stored"}')
+        self.cancel("y")
+        self.sql("UPDATE postbag_command SET reply = ? WHERE id = 'y'", b"")
+        self.after_deadline()
+        self.assertEqual(self.counts(), {"unknown": 2})
 
     # ---- a held command whose gateway is asked ----
 
