@@ -551,6 +551,14 @@ CREATE TABLE outbox_overtaken(dest TEXT,
    seq INTEGER NOT NULL,
    PRIMARY KEY(dest, topic)) STRICT, WITHOUT ROWID;
 
+-- Only with requests, or once a relay has needed the server's time
+
+CREATE TABLE outbox_boot(boot BLOB PRIMARY KEY,
+   start_ms INTEGER NOT NULL,
+   slack_ms INTEGER NOT NULL,
+   mono_ms INTEGER NOT NULL,
+   until_ms INTEGER) STRICT, WITHOUT ROWID;
+
 -- Only after a retained message was held
 
 CREATE INDEX outbox_held_retained ON outbox_held(dest, topic, seq) WHERE retain;

@@ -41,6 +41,11 @@
     " seq INTEGER NOT NULL, PRIMARY KEY(dest, topic))" \
     " STRICT, WITHOUT ROWID"
 
+#define CREATE_OUTBOX_BOOT \
+    "CREATE TABLE IF NOT EXISTS main.outbox_boot(boot BLOB PRIMARY KEY," \
+    " start_ms INTEGER NOT NULL, slack_ms INTEGER NOT NULL," \
+    " mono_ms INTEGER NOT NULL, until_ms INTEGER) STRICT, WITHOUT ROWID"
+
 #define CREATE_OUTBOX_HELD_RETAINED \
     "CREATE INDEX IF NOT EXISTS outbox_held_retained" \
     " ON outbox_held(dest, topic, seq) WHERE retain"

@@ -76,7 +76,8 @@ class Cxx(unittest.TestCase):
             file.write(text.replace("#ifdef __cplusplus", "#if 0"))
         names, asked = self.asked_for("c++17")
         self.assertEqual(names - asked,
-                         {"postbag_linux_port", "postbag_linux_port_v6"})
+                         {"postbag_linux_port", "postbag_linux_port_v6",
+                          "postbag_linux_port_v7"})
 
 
 if __name__ == "__main__":

@@ -102,6 +102,12 @@ class Rules(Verbs):
         self.assertEqual(self.due(commands.QUEUE), [])
         self.assertEqual(self.states("commands"), ["expired"])
 
+    def test_time_by_the_servers_clock_is_trusted(self) -> None:
+        self.handle(unlock, health(), message(1, time=in_seconds(-31),
+                                              timequality="server"))
+        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assertEqual(self.states("commands"), ["expired"])
+
     def test_untrusted_message_causes_no_command(self) -> None:
         for seq, (reason, given) in enumerate((
                 ("no id", {"id": "", "time": TIME}), ("no valid time", {}),

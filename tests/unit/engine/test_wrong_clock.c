@@ -220,8 +220,8 @@ CASE(test_valid_command_runs_although_the_crystal_is_fast)
 {
     start(d);
     answer(d);
-    pass_ms(d, 6 * HOUR_MS);
-    seen.server_error_ms = -6 * HOUR_MS / 5050; /* 198 ppm */
+    pass_ms(d, 3 * HOUR_MS);                    /* the estimate is still sure */
+    seen.server_error_ms = -3 * HOUR_MS / 5050; /* 198 ppm */
     assert_true(runs(d, 1, 10));
     assert_false(runs(d, -2000, 10));
 }
@@ -270,7 +270,7 @@ CASE(test_stray_or_invalid_time_expires_nothing)
         pass_ms(d, 1);
         assert_int_equal(seen.time_questions, asked + 1);
         answer_with(d, answers[i]);
-        assert_true(runs(d, 1, 10));
+        assert_true(runs(d, HOUR_MS / 10, 10)); /* beyond the days' slack */
         assert_false(runs(d, -HOUR_MS / 10, 10));
     }
 }
@@ -311,6 +311,7 @@ CASE(test_lost_question_is_repeated_soon_and_then_hourly)
     assert_int_equal(seen.time_questions, 2);
     pass_ms(d, 10 * HOUR_MS);
     assert_in_range(seen.time_questions, 13, 15);
+    answer(d); /* is too slow, and causes a new question */
     answer(d);
     assert_deadlines_hold(d);
 }
@@ -328,11 +329,15 @@ CASE(test_back_end_without_the_time_is_asked_daily_and_changes_nothing)
     assert_deadlines_hold(d);
 }
 
-CASE(test_gateway_without_commands_does_not_ask)
+CASE(test_gateway_without_commands_asks_only_to_stay_sure)
 {
     open_engine(d);
-    pass_ms(d, 2 * HOUR_MS);
-    assert_int_equal(seen.time_questions, 0);
+    pass_ms(d, 100);
+    answer(d);
+    pass_ms(d, 3 * HOUR_MS);
+    assert_int_equal(seen.time_questions, 1);
+    pass_ms(d, HOUR_MS / 3);
+    assert_true(seen.time_questions > 1);
 }
 
 CASE(test_gateway_without_receipts_does_not_ask)
@@ -344,23 +349,25 @@ CASE(test_gateway_without_receipts_does_not_ask)
 }
 
 /* The answers have `pause_ms`, which the gateway stores from a real receipt. */
-CASE(test_question_writes_nothing)
+CASE(test_only_the_first_answer_is_stored)
 {
     int64_t version;
     int lines;
 
     start(d);
+    answer(d);
     pass_ms(d, 10000);
     version = sql_get(d->t.app, "PRAGMA data_version");
     lines = seen.lines;
     for (int i = 0; i < 3; i++) {
+        pass_ms(d, HOUR_MS - 60000);
+        while (seen.time_questions == i + 1)
+            pass_ms(d, 1000);
         answer(d);
-        pass_ms(d, HOUR_MS + 6000);
     }
     assert_int_equal(seen.time_questions, 4);
     assert_int_equal(sql_get(d->t.app, "PRAGMA data_version"), version);
     assert_int_equal(seen.lines, lines);
-    answer(d);
     assert_ok(postbag_stop(d->p, 0));
     assert_int_equal(
         sql_get(d->t.app,

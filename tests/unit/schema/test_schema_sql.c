@@ -40,6 +40,8 @@ static const struct {
         "after a discard or a replay"},
     {"outbox_overtaken", CREATE_OUTBOX_OVERTAKEN,
         "after a retained message has overtaken older messages"},
+    {"outbox_boot", CREATE_OUTBOX_BOOT,
+        "with requests, or once a relay has needed the server's time"},
     {"outbox_held_retained", CREATE_OUTBOX_HELD_RETAINED,
         "after a retained message was held"},
     {"outbox_filler", CREATE_OUTBOX_FILLER,

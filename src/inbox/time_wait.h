@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Applies the server's time to dated commands, while the gateway's clock is in doubt.
+ *
+ * Every way to take a command compares expirytime with the gateway's wall clock, and obeys
+ * the columns expires_ms and due_ms.  So if that clock is slow, the relay ends the lifetime
+ * in expires_ms at expirytime.  If it cannot tell yet whether expirytime has passed, it
+ * sets due_ms to TIME_WAIT_MS after the arrival, and ends that wait when it can.
+ */
+#ifndef POSTBAG_SRC_INBOX_TIME_WAIT_H
+#define POSTBAG_SRC_INBOX_TIME_WAIT_H
+
+#include "base/shared.h"
+#include "inbox/inbox_store.h"
+#include "outbox/lease.h"
+
+/* The back end lets no later command go ahead for longer than this. */
+enum { TIME_WAIT_MS = 30000 };
+
+/* Shortens the lifetime of an arriving command whose deadline is end_ms, or makes it
+ * wait. */
+void postbag__time_wait_apply(
+    struct shared *shared, struct inbox_arrival *a, int64_t end_ms);
+/* Call this after the commit of a command that waits. */
+void postbag__time_wait_begin(struct shared *shared, int64_t end_ms);
+/* Applies what has become known to the unfinished commands of this boot.  Returns 1 if it
+ * has changed any, 0, or an error.  Only the lease's owner calls it. */
+POSTBAG_CHECK int postbag__time_wait_review(struct lease *lease);
+
+#endif
