@@ -38,6 +38,12 @@ topic = cfg/# both 1 "" gw/
 """
 
 
+def without_time_questions(subscriber):
+    """A relay asks for the time if this machine has no NTP."""
+    return [one for one in subscriber.messages()
+            if "/postbag/doctor" not in one.payload]
+
+
 class Case(release.Case):
     def open(self, name):
         self.copy(name)
@@ -414,7 +420,8 @@ class State090(Case):
         self.relay(self.mosquitto.uri(), source="/gw", receipt_topic="gw/r",
                    receipt_topics="gw/#")
         sent.wait_payload("3")
-        rig.wait_for(asked.messages, "the relay waits for a receipt")
+        rig.wait_for(lambda: without_time_questions(asked),
+                     "the relay waits for a receipt")
         self.assertEqual([one.payload for one in self.all_messages(
             sent, "gw/t")], list("0123"))
 
@@ -425,8 +432,9 @@ class State090(Case):
         self.relay(self.mosquitto.uri(), source="/gw", receipt_topic="gw/r",
                    receipt_topics="gw/#")
         sent.wait_payload("later 9")
-        self.assertEqual([one.topic for one in sent.messages()[:18]],
-                         18 * ["gw/t"])
+        self.assertEqual(
+            [one.topic for one in without_time_questions(sent)[:18]],
+            18 * ["gw/t"])
 
     def test_repeat_of_an_oversized_command_gets_the_stored_reply(self):
         (reply_id,), = release.frozen(

@@ -26,7 +26,9 @@ class Wire(release.Case):
         first = len(self.listener.messages())
 
         def so_far():
-            return [one.fields for one in self.listener.messages()[first:]]
+            # A relay asks for the time if this machine has no NTP.
+            return [one.fields for one in self.listener.messages()[first:]
+                    if "/postbag/doctor" not in str(one.fields)]
 
         def up_to_question():
             sent = so_far()

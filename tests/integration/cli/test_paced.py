@@ -21,9 +21,10 @@ class MockBackend(faultproxy.Proxy):
             return
         topic, _, _, payload = Reader(body).publish(first, 5)
         if topic == "gw/receipts/ask":
-            self.questions += 1
             asked = json.loads(payload)
-            if asked["ask"][0][0] > self.last_seq:
+            # An empty question asks for the time.
+            self.questions += bool(asked["ask"])
+            if asked["ask"] and asked["ask"][0][0] > self.last_seq:
                 self.first_unanswered = asked["ask"][0][0]
                 return
             answer = {**asked, "have": asked["ask"], "pause_ms": self.pause_ms}

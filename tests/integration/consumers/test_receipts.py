@@ -45,7 +45,8 @@ class Backlog(SqliteDatabase, rig.Case):
                      f"mqtt_version={self.version}", *OPTIONS, *options)
 
     def published(self, topic):
-        return sum("Received PUBLISH from gateway" in line
+        """Leaves out the question for the time, which has QoS 0."""
+        return sum("Received PUBLISH from gateway" in line and " q1," in line
                    and f"'{topic}'" in line
                    for line in self.server.err().splitlines())
 
