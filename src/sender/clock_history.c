@@ -117,8 +117,8 @@ static enum clock_state place_plain_row(
         possible = worse_state(possible, span->state);
         if (found_ms == 0)
             continue;
-        is_ambiguous |=
-            mono_ms != 0 && llabs(found_ms - mono_ms) > 2 * CLOCK_STEP_MS;
+        is_ambiguous |= mono_ms != 0 &&
+                        llabs(found_ms - mono_ms) > INT64_C(2) * CLOCK_STEP_MS;
         mono_ms = found_ms;
         fitting = worse_state(fitting, span->state);
     }
