@@ -14,7 +14,7 @@
 #include "inbox/inbox_store.h"
 #include "outbox/lease.h"
 
-/* The back end lets no later command go ahead for longer than this. */
+/* After this time without an answer, a command runs by the gateway's clock. */
 enum { TIME_WAIT_MS = 30000 };
 
 /* Shortens the lifetime of an arriving command whose deadline is end_ms, or makes it
