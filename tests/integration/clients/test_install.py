@@ -91,9 +91,11 @@ class Install(languages.Case):
         # it a require that cannot search.
         bundle = (
             "import { createRequire } from 'node:module';"
-            "const load = createRequire(import.meta.url), own = {};"
+            "const load = createRequire(import.meta.url);"
+            "const own = { exports: {} };"
             "((module, exports, require) => {\n%s\n})"
-            "(own, {}, (name) => load(name)); const postbag = own.exports;"
+            "(own, own.exports, (name) => load(name));"
+            "const postbag = own.exports;"
             % (self.clone / "port/node/postbag.js").read_text())
         for path, text in {
                 self.project / "package.json": '{"main": "app.js"}',
