@@ -28,6 +28,8 @@ struct order_rules {
     uint32_t defer_rows;
 };
 
+enum { CONSUMER_NAME_BYTES = 64 }; /* at most */
+
 struct consumer {
     const char *name;
     const char *filter;

@@ -21,6 +21,10 @@ enum { TIME_WAIT_MS = 30000 };
  * wait. */
 void postbag__time_wait_apply(
     struct shared *shared, struct inbox_arrival *a, int64_t end_ms);
+/* Makes an arriving command without a key wait as long as an earlier one, so that the two
+ * keep their order.  Call it in the transaction that stores the command. */
+POSTBAG_CHECK int postbag__time_wait_follow(
+    struct shared *shared, struct db *db, struct inbox_arrival *a);
 /* Call this after the commit of a command that waits. */
 void postbag__time_wait_begin(struct shared *shared, int64_t end_ms);
 /* Applies what has become known to the unfinished commands of this boot.  Returns 1 if it

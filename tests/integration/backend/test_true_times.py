@@ -4,6 +4,7 @@ programs run under libfaketime, with a mock of adjtimex and the simulated power
 supply of firmware/power.c."""
 import json
 import os
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -47,6 +48,12 @@ filter = gw/{name}/cmd/#
 identity = id
 exec = true
 """
+APP = """
+[consumer app]
+filter = gw/{name}/cmd/app
+identity = id
+"""
+WAYS = backend.ROOT / "tests/integration/ways"
 # With libfaketime, Python's own sleep fails.
 SLEEP = """import select, time
 time.sleep = lambda seconds: select.select([], [], [], seconds)"""
@@ -122,7 +129,7 @@ class Gateway:
     def spawn(self, *words: object) -> rig.Process:
         return self.test.keep(rig.Process(
             self.test.folder, f"{self.name}-{uuid.uuid4()}", words, self.env,
-            cwd=self.folder))
+            cwd=self.folder, start_new_session=True))
 
     def start(self) -> None:
         self.relay = self.spawn(rig.COMMAND, "relay", "--config", "gw.ini")
@@ -217,14 +224,15 @@ class Commands(Case):
             self.publish(self.mosquitto, f"gw/{gateway.name}/cmd/{name}", "",
                          *user_property, "id", command,
                          *user_property, "expirytime", end.isoformat())
-        rig.wait_for(lambda: len(gateway.sql("SELECT 1 FROM inbox"))
-                     == 2 * consumers, "their arrival")
+        rig.wait_for(lambda: len(gateway.sql(
+            "SELECT 1 FROM inbox WHERE id <> 'undated'")) == 2 * consumers,
+            "their arrival")
         gateway.link.call(gateway.link.release)
         rig.wait_for(lambda: not gateway.sql(
             "SELECT 1 FROM inbox WHERE state IN ('due', 'claimed')"), "ends")
         self.assertEqual(gateway.sql(
             "SELECT id || ' ' || ifnull(substr(error, 1, 7), state)"
-            " FROM inbox ORDER BY id"),
+            " FROM inbox WHERE id <> 'undated' ORDER BY id"),
             sorted(["0.ok.late expired", "0.ok.valid done"] * consumers))
         # The answer has ended the wait.
         self.assertLess(max(gateway.sql(
@@ -256,6 +264,27 @@ class Commands(Case):
 inbox = postbag.Inbox(postbag.connect("gw.db"))
 inbox.on("commands", lambda command: None).run(threading.Event())""")
         self.check(gateway, "echo", 2)
+
+    def test_no_other_way_runs_a_command_late_after_a_start(self) -> None:
+        ways = {"node": ("node", WAYS / "app.js"),
+                "script": (WAYS / "app.sh", "script"),
+                "sql": (sys.executable, "-B", WAYS / "app.py", "sql")}
+        for way, words in ways.items():
+            with self.subTest(way):
+                gateway = Gateway(self, way, OFFSETS_S["slow"],
+                                  more="yield_to_narrower = true" + APP)
+                (gateway.folder / "ran").mkdir()
+                gateway.link.holds = True
+                gateway.start()
+                # The script has a child, which must end too.
+                self.addCleanup(os.killpg, gateway.spawn(*words).pid,
+                                signal.SIGKILL)
+                self.publish(self.mosquitto, f"gw/{way}/cmd/app", "", "-D",
+                             "publish", "user-property", "id", "undated")
+                rig.wait_for((gateway.folder / "ran/undated").exists, way)
+                self.check(gateway, "app")
+                self.assertEqual(sorted(os.listdir(gateway.folder / "ran")),
+                                 ["0.ok.valid", "undated"])
 
 
 if __name__ == "__main__":

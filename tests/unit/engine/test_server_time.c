@@ -350,8 +350,8 @@ CASE(
     start_relay();
     live_ms(19900);
     world.down_ms = 1000;
-    int late = send_dated(-10000);
     int ample = send_dated(600000);
+    int late = send_dated(-10000);
 
     live_ms(500);
     assert_true(world.commands[ample].ran_ms != 0);
@@ -395,6 +395,45 @@ CASE(test_ntp_or_the_next_relay_ends_the_wait_of_a_command)
     assert_int_equal(world.commands[late].ran_ms, 0);
 }
 
+CASE(test_command_without_a_key_does_not_overtake_one_that_waits)
+{
+    (void)d;
+    for (int is_away = 0; is_away < 2; is_away++) {
+        world.is_back_end_away = is_away;
+        world.down_ms = 1000;
+        start_relay();
+        int on = send_dated(600000);
+
+        live_ms(300);
+        int off = send_with("note", 0);
+        int keyed = send_with("partitionkey", 0);
+
+        live_ms(TICK_MS);
+        assert_true(world.commands[keyed].ran_ms != 0);
+        live_ms(is_away ? 29800 : 1000);
+        assert_int_equal(world.commands[on].turn, world.run_count - 1);
+        assert_int_equal(world.commands[off].turn, world.run_count);
+        stop_relay();
+    }
+}
+
+CASE(test_slow_answer_releases_no_command_behind_one_that_still_waits)
+{
+    (void)d;
+    world.down_ms = 20000;
+    start_relay();
+    live_ms(19900);
+    world.down_ms = 1000;
+    int tight = send_dated(-3000);
+    int ample = send_dated(600000);
+
+    live_ms(500);
+    assert_int_equal(world.commands[ample].ran_ms, 0);
+    live_ms(1000);
+    assert_int_equal(world.commands[tight].ran_ms, 0);
+    assert_true(world.commands[ample].ran_ms != 0);
+}
+
 /* Its consumer is away for longer than the wait. */
 CASE(test_later_answer_still_expires_a_command_that_has_not_run)
 {
@@ -408,6 +447,74 @@ CASE(test_later_answer_still_expires_a_command_that_has_not_run)
         step_ms(d, TICK_MS);
     live_ms(1000);
     assert_int_equal(world.commands[n].ran_ms, 0);
+}
+
+static void add_action(void)
+{
+    const struct postbag_action action = {
+        .struct_size = sizeof(action), .run = note_run};
+
+    assert_ok(postbag_on_action(world.d->p, "0", &action));
+}
+
+CASE(test_later_answer_still_expires_a_command_that_waits_for_its_action)
+{
+    world.is_back_end_away = 1;
+    world.set_up_consumers = add_action;
+    start_relay();
+    int n = send_dated(40000);
+
+    step_ms(d, 31000);
+    /* The action cannot begin until the relay has checked the database. */
+    sql_run(d->t.app, "UPDATE inbox_action SET checked_version = 1");
+    work();
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT state FROM inbox"), "claimed");
+    step_ms(d, 29000);
+    world.is_back_end_away = 0;
+    while (world.question_count == 0)
+        step_ms(d, TICK_MS);
+    answer_questions();
+    step_ms(d, TICK_MS);
+    /* Python and Node read the deadline from this column. */
+    assert_true(sql_get(d->t.app, "SELECT ifnull(due_ms, 0) FROM inbox") <=
+                uptime_ms());
+    live_ms(1000);
+    assert_int_equal(world.commands[n].ran_ms, 0);
+}
+
+/* Its option makes the relay judge a command's deadline again for this consumer. */
+static void add_second_consumer(void)
+{
+    const struct postbag_consumer_options options = {
+        .struct_size = sizeof(options), .identity = "id"};
+
+    assert_ok(postbag_on(world.d->p, "second", "cmd/#", note_run, NULL));
+    assert_ok(postbag_on_options(world.d->p, "second", &options));
+}
+
+static int looks_left;
+
+static int answer_at_a_later_look(void *ctx)
+{
+    if (--looks_left == 0) {
+        answer_questions();
+        step_ms(world.d, 1);
+    }
+    return world_is_unsynced(ctx);
+}
+
+CASE(test_answer_between_two_consumers_ends_the_wait_of_the_first)
+{
+    set_clock(-HOUR_MS);
+    world.set_up_consumers = add_second_consumer;
+    d->sim.port.is_clock_unsynced = answer_at_a_later_look;
+    start_relay();
+    looks_left = 2;
+    (void)send_dated(20000);
+    assert_true(looks_left <= 0);
+    live_ms(1000);
+    assert_int_equal(world.run_count, 2);
 }
 
 int main(void)

@@ -9,6 +9,7 @@
 
 #include "base/rfc3339.h"
 #include "engine_fixture.h"
+#include "postbag/inbox.h"
 
 #define HOUR_MS INT64_C(3600000)
 #define FIRST_BOOT_MS INT64_C(1800000000000)
@@ -29,7 +30,8 @@ static struct time_world {
     struct engine_fixture *d;
     int64_t true_start_ms, own_start_ms; /* of this boot, by each clock */
     int is_unsynced, is_presumed;
-    int only_sends; /* the relay takes no commands */
+    int only_sends;                 /* the relay takes no commands */
+    void (*set_up_consumers)(void); /* optional */
     int is_back_end_away;
     int64_t up_ms, down_ms; /* the delays of a question, and of its answer */
     struct {
@@ -41,9 +43,10 @@ static struct time_world {
     int row_count;
     struct {
         int64_t end_ms, arrived_ms, ran_ms;
+        int turn; /* 1 if it was the first to run */
         uint8_t boot;
     } commands[MOST_ROWS];
-    int command_count;
+    int command_count, run_count;
     void (*check)(const struct dated *row); /* optional, for each send */
 } world;
 
@@ -158,10 +161,12 @@ static inline void answer_questions(void)
 static inline enum postbag_outcome note_run(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
+    long n = strtol(cmd->topic + strlen("cmd/"), NULL, 10);
+
     (void)ctx;
     (void)w;
-    world.commands[strtol(cmd->topic + strlen("cmd/"), NULL, 10)].ran_ms =
-        true_ms();
+    world.commands[n].ran_ms = true_ms();
+    world.commands[n].turn = ++world.run_count;
     return POSTBAG_DONE;
 }
 
@@ -214,7 +219,9 @@ static inline void start_relay(void)
     d->out->auto_up = 0;
     open_engine(d);
     if (!world.only_sends)
-        assert_ok(postbag_on(d->p, "a", "cmd/#", note_run, NULL));
+        assert_ok(postbag_on(d->p, "commands", "cmd/#", note_run, NULL));
+    if (world.set_up_consumers != NULL)
+        world.set_up_consumers();
     step_ms(d, 1);
     d->out->auto_up = 1;
     fake_come_up(d->out);
@@ -300,15 +307,15 @@ static inline const struct dated *put_as(
     return &world.rows[world.row_count++];
 }
 
-/* Delivers a command without a Message Expiry, and returns its number. */
-static inline int send_dated(int64_t left_ms)
+/* Delivers a command without a Message Expiry, and returns its number.  `name` is the
+ * property that has its deadline, or gives it a key. */
+static inline int send_with(const char *name, int64_t left_ms)
 {
     struct fake_transport *in = world.d->in;
     int n = world.command_count++;
     char topic[16];
     char end[RFC3339_SIZE];
-    const struct postbag_property properties[] = {
-        {"id", topic}, {"expirytime", end}};
+    const struct postbag_property properties[] = {{"id", topic}, {name, end}};
     const struct postbag_frame f = {
         .topic = topic, .properties = properties, .property_count = 2};
 
@@ -320,6 +327,11 @@ static inline int send_dated(int64_t left_ms)
     postbag__rfc3339(true_ms() + left_ms, end);
     assert_ok(in->up->arrived(in->up->ctx, in->connect.generation, &f));
     return n;
+}
+
+static inline int send_dated(int64_t left_ms)
+{
+    return send_with("expirytime", left_ms);
 }
 
 /* The clock is in 1970, and no relay runs yet. */
