@@ -4,6 +4,7 @@ test_doubts.py do not need. It uses a real SQLite and PostgreSQL, and mocks of
 the gateways."""
 import json
 import logging
+import signal
 import time
 import unittest
 from unittest import mock
@@ -260,6 +261,18 @@ class Rules(Case):
         self.come_back(spare)
         self.assertEqual(self.state(), "unknown")
 
+    def test_spare_board_withdraws_no_late_repeat_after_the_doubt(
+            self) -> None:
+        """The old board has run it, but its reply is missing when the doubt
+        ends. The deadline passes after the replacement."""
+        self.a.inbox.add("x")
+        self.pass_alarm()
+        spare = self.replace()
+        self.insert("x", ttl_ms=-1)
+        self.tend()
+        self.come_back(spare)
+        self.assertEqual(self.state(), "unknown")
+
     def test_spare_board_settles_a_repeat_of_its_own_time(self) -> None:
         spare = self.replace()
         for command in "x", "y":
@@ -405,7 +418,21 @@ class Sqlite(OnSqlite, Rules, unittest.TestCase):
 
 
 class Postgresql(OnPostgresql, Rules, unittest.TestCase):
-    pass
+    def test_young_snapshot_shows_no_running_worker(self) -> None:
+        """A restart of PostgreSQL stands for the return to a snapshot."""
+        self.recover()
+        self.assertFalse(self.is_in_doubt())
+        self.db.close()
+        server = backend.postgresql()
+        server.process.send_signal(signal.SIGINT)
+        server.process.wait()
+        server.start()
+        self.ask("recover")
+        self.start_worker()
+        self.assertTrue(self.is_in_doubt())
+        self.come_back(self.a)
+        self.call("recover", "--timeout=0.001")
+        self.assertFalse(self.is_in_doubt())
 
 
 if __name__ == "__main__":
