@@ -104,6 +104,19 @@ class Rules(Tables):
         self.assertEqual(self.sends(), {"quiet": 4, "stopped": 4, "missing": 0,
                                         "left": 0, "unheard": 0})
 
+    def test_old_report_counts_once_for_a_new_gateway_with_a_command(self):
+        """Its clock may be hours slow."""
+        self.receive(live(will("known")))
+        for name in "new", "known":
+            self.sql("INSERT INTO postbag_command(gateway, name)"
+                     " VALUES (?, 'dose')", name)
+        old = report(10800, "new"), report(10800, "known")
+        self.receive(*old)
+        self.assertEqual(self.sends(), {"new": 4, "known": 0})
+        self.later(901)
+        self.receive(*old)
+        self.assertEqual(self.online(), [])
+
     def test_old_report_or_will_adds_no_gateway(self):
         self.receive(report(901), message(1, gateway="c"), will("b"))
         self.assertEqual(self.sql("SELECT name FROM postbag_gateway"), ["c"])

@@ -4,6 +4,9 @@
 A broker that has crashed publishes no wills, and may retain an older report
 than the stored one. So a retained report counts only if it is new to the
 database, and only as a sign of life at its own time.
+
+A gateway that is newer than the database's backup may have a slow clock. So if
+a command waits for an unknown gateway, its report is believed once at any age.
 """
 from ..db.database import Database, json_array
 from ..model import Arrival, Health
@@ -17,6 +20,8 @@ WERE_REPORTING = f"""
 SELECT name FROM postbag_gateway JOIN postbag_report ON gateway = number
 WHERE contact_ms < reported_ms + coalesce(away_after_ms, {SILENCE_MS})
   AND name {{among}}"""
+AWAITED = """SELECT DISTINCT gateway FROM postbag_command
+WHERE state = 'waiting' AND gateway {among}"""
 
 
 def sift(db: Database, group: list[Arrival]) -> list[Arrival]:
@@ -33,13 +38,15 @@ def sift(db: Database, group: list[Arrival]) -> list[Arrival]:
         "SELECT name, max(forgotten_ms) FROM postbag_forgotten"
         " WHERE name {among} GROUP BY name", names) if name not in stored}
     reporting = {name for name, in db.run(WERE_REPORTING, names)}
+    awaited = {name for name, in db.run(AWAITED, names) if name not in stored}
     now_ms = db.now_ms()
 
     def counts(arrival: Arrival) -> bool:
         name = db.storable(arrival.message.gateway)
         return arrival is last[arrival.message.gateway] and _is_news(
             arrival, stored.get(name, ""), name in reporting,
-            forgotten_ms.get(name, 0), now_ms)
+            forgotten_ms.get(name, 0)) and (
+                name in awaited or not _is_old(arrival, now_ms))
     return [each for each in group if not _is_retained(each) or counts(each)]
 
 
@@ -50,7 +57,8 @@ def note_times(db: Database, arrivals: list[Arrival]) -> None:
         if report["state"] != "online":
             continue
         now_ms = db.now_ms()
-        time_ms = min(totals.time_ms(report) or now_ms, now_ms)
+        time_ms = (now_ms if _is_old(each, now_ms)
+                   else min(totals.time_ms(report) or now_ms, now_ms))
         for number, in db.run(
                 "UPDATE postbag_gateway SET contact_ms = CASE WHEN contact_ms"
                 " > ? THEN contact_ms ELSE ? END WHERE name = ?"
@@ -65,7 +73,7 @@ def _is_retained(arrival: Arrival) -> bool:
 
 
 def _is_news(arrival: Arrival, stored: str, was_reporting: bool,
-             forgotten_ms: int, now_ms: int) -> bool:
+             forgotten_ms: int) -> bool:
     """`stored` is the last report, or empty."""
     health = arrival.control
     assert isinstance(health, Health)
@@ -73,9 +81,14 @@ def _is_news(arrival: Arrival, stored: str, was_reporting: bool,
         return was_reporting
     report = control.members(arrival.message.payload)
     before = control.members(stored.encode())
-    time_ms = totals.time_ms(report)
-    if report == before or time_ms < max(totals.time_ms(before), forgotten_ms):
-        return False
-    # Without a clock, the age is unknown. Such a report is believed once.
-    return not time_ms or now_ms < time_ms + (
+    return report != before and totals.time_ms(report) >= max(
+        totals.time_ms(before), forgotten_ms)
+
+
+def _is_old(arrival: Arrival, now_ms: int) -> bool:
+    """Without a clock, the age is unknown. Such a report is believed once."""
+    health = arrival.control
+    assert isinstance(health, Health)
+    time_ms = totals.time_ms(control.members(arrival.message.payload))
+    return health.online and 0 < time_ms <= now_ms - (
         MISSED_REPORTS * 1000 * health.interval_s or SILENCE_MS)
