@@ -181,8 +181,10 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
                 example["refund_failures"](db, provider)
         self.assertCountEqual(provider.refund.mock_calls, [
             mock.call("rejected", idempotency_key="rejected"),
-            mock.call("late", idempotency_key="late"),
-            mock.call("future", idempotency_key="future")])
+            mock.call("late", idempotency_key="late")])
+        self.assertEqual(
+            self.sql("SELECT reference FROM payment WHERE command IS NULL"),
+            [("future",)])
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 import threading
+import time
 import uuid
 from pathlib import Path
 
@@ -237,6 +238,19 @@ class Node(languages.Node, languages.Case):
         tests = self.start(HERE / "test_calls.js")
         self.assertEqual(tests.popen.wait(rig.WAIT_S), 0, tests.out())
         print(f"\n{tests.out()}", flush=True)  # It names the skipped cases.
+
+    def test_put_stores_the_hosts_time_since_boot_in_a_time_namespace(self):
+        unshare = ["unshare", "-T", "--boottime", "9000", "--monotonic", "70"]
+        if subprocess.run([*unshare, "true"], check=False).returncode:
+            self.skipTest("not permitted: a namespace")
+        subprocess.run(
+            [*unshare, "node", "-e", "const p = require('postbag'),"
+             " db = p.connect(process.argv[1]);"
+             " p.transaction(db, () => p.put(db, 't', 'x'))", self.db_path],
+            env={**os.environ, **self.env}, check=True, timeout=rig.WAIT_S)
+        self.assertAlmostEqual(
+            self.db.value("SELECT mono_ms FROM outbox") / 1000,
+            time.clock_gettime(time.CLOCK_BOOTTIME), delta=rig.WAIT_S)
 
     def test_worker_threads_and_cluster_workers_outlast_the_first_user(self):
         self.db.connection.close()  # it would keep the WAL
