@@ -184,7 +184,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
             mock.call("late", idempotency_key="late")])
         self.assertEqual(
             self.sql("SELECT reference FROM payment WHERE command IS NULL"),
-            [("future",)])
+            ["future"])
 
 
 if __name__ == "__main__":
