@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/lesser.h"
 #include "base/mem.h"
 
 enum { FIRST_SIZE = 64 };
@@ -88,6 +89,8 @@ void postbag__unconfirmed_add(
 {
     size_t at = postbag__unconfirmed_seek(u, row->seq);
 
+    if (row->state != RECEIPT_DONE)
+        u->newest = greater(u->newest, row->seq);
     if (at < u->count && u->rows[at].seq == row->seq) {
         u->rows[at] = *row;
         postbag__unconfirmed_update(u);

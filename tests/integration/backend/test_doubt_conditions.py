@@ -98,6 +98,27 @@ class Rules(Case):
         b.deliver([], 0)
         self.assertFalse(self.is_in_doubt("b"))
 
+    def ask_about_first_message(self) -> None:
+        self.receive(samples.question(
+            [1, 1], stream=self.a.stream, newest=self.a.seq))
+
+    def test_question_about_old_numbers_hides_no_gap(self) -> None:
+        """A newer message reaches the restored database before it."""
+        self.run_lost()
+        self.a.send_without_receipts(1)
+        self.ask_about_first_message()
+        self.assertTrue(self.is_in_doubt())
+        self.a.deliver([2], 0)
+        self.assertFalse(self.is_in_doubt())
+
+    def test_question_about_old_numbers_ends_a_needless_doubt(self) -> None:
+        self.a.send(3)
+        self.fail_over()
+        self.ask_about_first_message()
+        self.assertFalse(self.is_in_doubt())
+        self.a.send()
+        self.assertEqual(self.sql("SELECT gateway FROM postbag_loss"), [])
+
     def test_unfinished_resend_outlasts_a_later_alarm(self) -> None:
         """A snapshot has lost replies without a gap to show for it."""
         self.ask("recover")

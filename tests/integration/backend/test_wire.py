@@ -55,6 +55,7 @@ class Wire(unittest.TestCase):
                 (bare(b"\xffPB\0\0\0\0\2x"), "cut short"),
                 (bare(event(1)[:-1]), "not a JSON object"),
                 (question([2, 1]), "ask needs an integer"),
+                (question([1, 2], newest="3"), "newest needs an integer"),
                 (health(pending="many"), "pending needs an integer"),
                 (message(1, gateway="x" * 256), "names no gateway")):
             arrival, = decode(publish)

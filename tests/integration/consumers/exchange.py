@@ -61,6 +61,7 @@ class Exchange:
                          [[2, 3], [5, 7], [LARGEST, LARGEST]])
         self.assertEqual(self.ask([[1, 1024]], source="/8", floor=9), [])
         self.assertEqual(self.ask([[1, 9]], stream="0" * 32, floor=9), [])
+        self.assertEqual(self.ask([[1, 2]], newest=9), [[1, 2]])
         self.assertEqual(self.ask([[6, 9]], floor=5), [[6, 7], [9, 9]])
         self.assertEqual(self.numbers("got"), [6, 7, 9, LARGEST])
         # A request's `floor` says that the gateway needs no receipts up to

@@ -350,7 +350,7 @@ CASE(test_held_row_still_needs_a_receipt_after_later_rows_are_confirmed)
     assert_int_equal(confirmed(r), 2);
     r->out->refuse_topic = NULL;
     await_question(r);
-    assert_has(wire.question, "\"floor\":0,\"ask\":[[1,1]]}");
+    assert_has(wire.question, "\"floor\":0,\"ask\":[[1,1]],\"newest\":2}");
     answer(r, "[]");
     answer_next(r, "[]");
     assert_int_equal(wire.replays, 1);
@@ -372,6 +372,34 @@ CASE(test_restarted_relay_asks_for_receipts_again_and_resends_no_message)
     relay_run_ms(r, 60000);
     assert_has(wire.question, "\"floor\":0,\"ask\":[[1,20]]}");
     assert_int_equal(wire.messages, 0);
+}
+
+CASE(test_restarted_relay_names_the_newest_row_that_was_confirmed)
+{
+    struct bench *b = *state;
+    struct relay *r = up(state);
+
+    sql(r, "INSERT INTO outbox(topic, payload, priority)"
+           " VALUES ('t', 'x', 0), ('t', 'x', 1)");
+    answer_next(r, "[[2,2]]");
+    relay_idle_ms(r, 10000);
+    relay_kill(r);
+    relay_init(r, &b->w);
+    r = up(state);
+    relay_run_ms(r, 60000);
+    assert_has(wire.question, "\"ask\":[[1,1]],\"newest\":2}");
+}
+
+CASE(test_repeated_question_does_not_grow_during_an_outage)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 1);
+    await_question(r);
+    relay_put(r, "t", 1);
+    await_question(r);
+    assert_int_equal(wire.messages, 2);
+    assert_has(wire.question, "\"ask\":[[1,1]]}");
 }
 
 CASE(test_unconfirmed_row_does_not_keep_later_rows_from_being_purged)
@@ -493,7 +521,7 @@ CASE(test_a_receipt_request_lists_at_most_1024_seqs)
     relay_put(r, "t", 1100);
     relay_run_ms(r, 1);
     await_question(r);
-    assert_has(wire.question, "\"ask\":[[1,1024]]}");
+    assert_has(wire.question, "\"ask\":[[1,1024]],\"newest\":1100}");
     answer(r, "[[1,1024]]");
     relay_idle_ms(r, 1500);
     assert_has(wire.question, "\"ask\":[[1025,1100]]}");
