@@ -111,6 +111,33 @@ static void wrong_name(
         names, name);
 }
 
+static unsigned is_same_address(const char *one, const char *other)
+{
+    struct in6_addr a;
+    struct in6_addr b;
+    return strcmp(one, other) == 0 || (inet_pton(AF_INET6, one, &a) == 1 &&
+                                          inet_pton(AF_INET6, other, &b) == 1 &&
+                                          memcmp(&a, &b, sizeof(a)) == 0);
+}
+
+/* An address counts only as an alternative name of the type IP.  Home-made
+   certificates often have it in another place. */
+static void wrong_address(
+    char *out, size_t size, X509 *certificate, const char *address)
+{
+    char common[NAMES_BYTES];
+    name_text(common, sizeof(common), X509_get_subject_name(certificate));
+    unsigned is_dns = X509_check_host(certificate, address, 0,
+                          X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+    if (is_dns || is_same_address(common, address))
+        (void)snprintf(out, size,
+            "the broker's certificate has the address only as %s; it needs "
+            "subjectAltName IP:%s",
+            is_dns ? "a DNS name" : "its common name", address);
+    else
+        wrong_name(out, size, certificate, address);
+}
+
 static void unknown_ca(
     char *out, size_t size, X509 *certificate, const struct tls *s)
 {
@@ -152,8 +179,10 @@ void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
     describe_subject(subject, sizeof(subject), depth, certificate);
     switch (code) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
-    case X509_V_ERR_IP_ADDRESS_MISMATCH:
         wrong_name(out, size, certificate, s->name);
+        return;
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        wrong_address(out, size, certificate, s->name);
         return;
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:

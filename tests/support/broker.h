@@ -75,6 +75,9 @@ const char *broker_uri(const struct broker *b);
  *   server.pem            signed by ca for localhost; its key is server.key
  *     server-elsewhere    the same, but for broker.example and *.broker.example
  *     server-address      the same, but for 127.0.0.1 and ::1
+ *       server-address-dns      has 127.0.0.1 as a DNS name
+ *       server-address-cn       has it only as its common name
+ *       server-address-cn-more  likewise, and is also for localhost
  *     server-expired      the same, but valid in 2001
  *     server-early        the same, but valid in 2040
  *   client.pem            signed by ca; its key is client.key

@@ -58,6 +58,10 @@ sign server server ca $here
 sign server server-elsewhere ca \
     "subjectAltName=DNS:broker.example,DNS:*.broker.example"
 sign server server-address ca subjectAltName=IP:127.0.0.1,IP:::1
+sign server server-address-dns ca subjectAltName=DNS:127.0.0.1
+sign server server-address-cn ca basicConstraints=CA:FALSE -days 2 \
+    -subj /CN=127.0.0.1
+sign server server-address-cn-more ca $here -days 2 -subj /CN=127.0.0.1
 sign server server-expired ca $here -startdate 20010101000000Z \
     -enddate 20020101000000Z
 sign server server-early ca $here -startdate 20400101000000Z \

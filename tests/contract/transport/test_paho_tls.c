@@ -86,6 +86,32 @@ CASE(test_host_name_does_not_match_a_certificate_for_ip_addresses)
     tls_refused(rig, "for 127.0.0.1, ::1, not for localhost", NULL);
 }
 
+static void check_misplaced_address(
+    void **state, const char *certificate, const char *words)
+{
+    struct rig *rig = tls_mosquitto(
+        state, &(struct broker_options){.tls = 1, .certificate = certificate});
+    tls_host(rig, "127.0.0.1");
+    tls_refused(rig, words, "subjectAltName IP:127.0.0.1", NULL);
+}
+
+CASE(test_address_that_is_only_the_common_name_is_refused_and_explained)
+{
+    check_misplaced_address(
+        state, "server-address-cn", "only as its common name");
+}
+
+CASE(test_address_as_the_common_name_is_explained_beside_other_names)
+{
+    check_misplaced_address(
+        state, "server-address-cn-more", "only as its common name");
+}
+
+CASE(test_address_that_is_only_a_dns_name_is_refused_and_explained)
+{
+    check_misplaced_address(state, "server-address-dns", "only as a DNS name");
+}
+
 static const char *const fake_plain[] = {"tls=server", NULL};
 
 CASE(test_host_is_sent_as_sni)
