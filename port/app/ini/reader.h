@@ -30,7 +30,7 @@ struct ini_reader {
 };
 
 /* Reads the configuration file at `path` into *out.  Unknown keys and bad
- * values are errors.  So is a password, if other users can read the file.  The
+ * values are errors.  So is a password, if its file is open (secret_file.h).  The
  * first error is logged with its file, line and key.  Call config_wipe
  * afterwards, also on failure.  Returns POSTBAG_OK, EINVAL, ENOTFOUND, EIO or
  * ENOMEM. */

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The configuration of postbag relay: what is refused, and how."""
+import os
 import re
 import unittest
 
@@ -88,6 +89,7 @@ class Config(CliTest):
                      "uri = tcp://127.0.0.1\nmqtt_version = 4\n")
 
     def test_config_with_a_password_must_be_private(self):
+        os.chmod(self.folder, 0o755)
         for key in ("password", "key_password"):
             text = GOOD.format(db=self.db) + f"{key} = secret-word\n"
             for mode in (0o644, 0o640, 0o604):
@@ -97,6 +99,7 @@ class Config(CliTest):
         self.assertNotIn("secret-word", result.err)
 
     def test_config_secret_files_must_not_be_everybodys(self):
+        os.chmod(self.folder, 0o755)
         for key in ("password_file", "key_file", "psk_file"):
             secret = self.write("secret", "x", 0o644)
             text = GOOD.format(db=self.db) + f"{key} = {secret}\n"

@@ -120,6 +120,7 @@ class Configuration(Case):
         self.assertEqual((result.returncode, result.err), (OK, ""))
 
     def test_world_readable_file_with_certificate_and_key_is_reported(self):
+        os.chmod(self.folder, 0o755)
         both = self.write("both.pem", "x", 0o644)
         path = self.file("c.ini", self.head + MQTT.replace("tcp", "ssl") +
                          f"cert_file = {both}\n")

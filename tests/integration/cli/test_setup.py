@@ -263,6 +263,7 @@ class File(SetupCase):
         self.assertEqual(os.stat(self.ini).st_mode & 0o777, 0o600)
 
     def test_setup_reports_a_world_readable_or_missing_password_file(self):
+        os.chmod(self.folder, 0o755)
         secret = self.write("secret", "x", 0o644)
         self.fails(USAGE, "setup: password_file: all users can read",
                    "--name=a", "--password-file", secret)
