@@ -50,6 +50,11 @@ int postbag__value_pause_has_lasted(
     return now_us - greater(l->up_us, p->end_us) >= BRIEF_US;
 }
 
+int postbag__value_pause_is_repeat(const struct value_pause *p, int64_t now_us)
+{
+    return now_us < p->end_us && p->length_s > FIRST_S;
+}
+
 /* Keeps the suspects that this hang-up comes right after, and returns 1 if there are
  * any.  Otherwise the latest topics become the suspects. */
 static int narrow_suspects(struct value_pause *p, int64_t now_us)

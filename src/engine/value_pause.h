@@ -68,6 +68,8 @@ void postbag__value_pause_note(struct value_pause *p, const struct link *l,
 /* Returns 1 if the connection has been open to values for more than a few seconds. */
 int postbag__value_pause_has_lasted(
     const struct value_pause *p, const struct link *l, int64_t now_us);
+/* Returns 1 if a pause lasts that is longer than the first of a series. */
+int postbag__value_pause_is_repeat(const struct value_pause *p, int64_t now_us);
 /* Call when the broker has hung up soon after a value.  Logs the recent topics if a
  * pause is due.  `seq` is the oldest stored message that was in flight, or 0. */
 void postbag__value_pause_hang_up(

@@ -3,6 +3,7 @@
 #include "engine/value_queue.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "mqtt/frame_copy.h"
@@ -28,27 +29,63 @@ int postbag__value_queue_add(
     return POSTBAG_OK;
 }
 
-const struct queued_value *postbag__value_queue_first(struct value_queue *q)
+/* Empties `incoming`, and returns its values, oldest first. */
+static struct queued_value *take_incoming(struct value_queue *q)
 {
-    struct queued_value *v =
-        q->taken == NULL ? atomic_exchange(&q->incoming, NULL) : NULL;
+    struct queued_value *v = atomic_exchange(&q->incoming, NULL);
+    struct queued_value *oldest = NULL;
 
     while (v != NULL) {
         struct queued_value *older = v->next;
 
-        v->next = q->taken;
-        q->taken = v;
+        v->next = oldest;
+        oldest = v;
         v = older;
     }
+    return oldest;
+}
+
+static void remove_at(struct value_queue *q, struct queued_value **at)
+{
+    struct queued_value *v = *at;
+
+    assert(v != NULL);
+    *at = v->next;
+    q->bytes -= v->bytes;
+    postbag__free(v);
+}
+
+const struct queued_value *postbag__value_queue_first(struct value_queue *q)
+{
+    if (q->taken == NULL)
+        q->taken = take_incoming(q);
     return q->taken;
+}
+
+unsigned postbag__value_queue_replace(struct value_queue *q)
+{
+    struct queued_value *v = take_incoming(q);
+    unsigned count = 0;
+
+    while (v != NULL) {
+        struct queued_value **at = &q->taken;
+
+        while (*at != NULL)
+            if (v->frame.retain && (*at)->frame.retain &&
+                strcmp(v->frame.topic, (*at)->frame.topic) == 0) {
+                remove_at(q, at);
+                count++;
+            } else {
+                at = &(*at)->next;
+            }
+        *at = v;
+        v = v->next;
+        (*at)->next = NULL;
+    }
+    return count;
 }
 
 void postbag__value_queue_remove(struct value_queue *q)
 {
-    struct queued_value *v = q->taken;
-
-    assert(v != NULL);
-    q->taken = v->next;
-    q->bytes -= v->bytes;
-    postbag__free(v);
+    remove_at(q, &q->taken);
 }

@@ -35,6 +35,9 @@ POSTBAG_CHECK int postbag__value_queue_add(
     struct value_queue *q, const struct postbag_frame *f, int64_t now_us);
 /* Returns the oldest value, or NULL if the queue is empty. */
 const struct queued_value *postbag__value_queue_first(struct value_queue *q);
+/* Takes in the new values, and removes each retained one that a newer retained value
+ * of its topic follows.  Returns how many it has removed. */
+unsigned postbag__value_queue_replace(struct value_queue *q);
 /* Frees the value that postbag__value_queue_first has returned. */
 void postbag__value_queue_remove(struct value_queue *q);
 

@@ -17,6 +17,7 @@ enum {
     HEADER_BYTES = 48,
     STALE_US = 2 * 1000000,
     POLL_US = 10 * 1000,
+    CATCH_UP_GAP_US = 500 * 1000,
     /* Firmware that has sent a value within this time will soon send another. */
     ACTIVE_US = 5 * 60 * 1000000,
     LOG_US = 10 * 60 * 1000000
@@ -24,8 +25,10 @@ enum {
 
 void postbag__values_init(struct values *v, struct sender *sender)
 {
-    *v = (struct values){
-        .sender = sender, .refusal = POSTBAG_ELINK, .due_us = INT64_MAX};
+    *v = (struct values){.sender = sender,
+        .refusal = POSTBAG_ELINK,
+        .retained_refusal = POSTBAG_ELINK,
+        .due_us = INT64_MAX};
 }
 
 static void count_drop(struct values *v)
@@ -87,7 +90,7 @@ int postbag__values_add(struct values *v, const struct postbag_message *from)
         .retain = m.retain != 0,
         .is_text = m.is_text != 0};
 
-    err = v->refusal;
+    err = frame.retain ? v->retained_refusal : v->refusal;
     if (err == POSTBAG_OK)
         err = postbag__value_queue_add(&v->queue, &frame, sender_now_us(ctx));
     if (err == POSTBAG_OK)
@@ -181,48 +184,93 @@ static int send_first(
     return 1;
 }
 
-static int refusal_now(const struct values *v, int64_t now_us)
+/* Returns the error that every value gets, or OK. */
+static int refusal_now(const struct values *v)
 {
     const struct sender *s = v->sender;
 
     if (s->ctx.lease->is_standby)
         return POSTBAG_EFENCED;
-    if (!postbag__link_may_send(s->ctx.link))
+    if (!postbag__link_stays_up(s->ctx.link))
         return POSTBAG_ELINK;
-    if (s->pauses.may_be_paused || now_us < v->pause.end_us)
-        return POSTBAG_EAGAIN;
-    return POSTBAG_OK;
+    return s->pauses.may_be_paused ? POSTBAG_EAGAIN : POSTBAG_OK;
+}
+
+/* Returns why the queued values must wait, as the error for a value without `retain`,
+ * or OK.  A stop ends a pause once a hang-up can cut off no stored message. */
+static int reason_to_wait(
+    const struct values *v, int64_t now_us, int is_stopping)
+{
+    if (!postbag__link_may_send(v->sender->ctx.link))
+        return POSTBAG_ELINK;
+    if (now_us >= v->pause.end_us ||
+        (is_stopping && v->sender->flow.window.used == 0))
+        return POSTBAG_OK;
+    return POSTBAG_EAGAIN;
+}
+
+/* Returns the earliest time for `value` after a repeated pause.  The burst that ended
+ * the last pause may have exceeded the broker's rate, and each longer pause would end
+ * in a larger one.  So the values leave at twice the pace at which they were added. */
+static int64_t catch_up_us(
+    const struct values *v, const struct queued_value *value)
+{
+    return v->sent_us +
+           lesser((value->added_us - v->sent_added_us) / 2, CATCH_UP_GAP_US);
+}
+
+static void send_queued(struct values *v, int64_t now_us)
+{
+    const struct queued_value *first;
+
+    while ((first = postbag__value_queue_first(&v->queue)) != NULL) {
+        int64_t added_us = first->added_us;
+        /* A retained value is a state, which stays true until the next one. */
+        int64_t stale_us =
+            first->frame.retain ? INT64_MAX : added_us + STALE_US;
+
+        if (now_us > stale_us) {
+            drop_first(v);
+        } else if (v->is_catching_up && now_us < catch_up_us(v, first)) {
+            v->due_us = catch_up_us(v, first);
+            return;
+        } else if (send_first(v, &first->frame, now_us)) {
+            v->sent_added_us = added_us;
+        } else {
+            int64_t gap_us =
+                now_us < v->sent_us + POLL_US ? v->gap_us : POLL_US;
+
+            v->due_us = greater(now_us + gap_us, lesser(v->next_us, stale_us));
+            return;
+        }
+    }
+    v->is_catching_up = 0;
 }
 
 void postbag__values_step(struct values *v, int is_stopping)
 {
     /* Read the clock again, because the step may have waited for the disk. */
     int64_t now_us = sender_now_us(&v->sender->ctx);
-    int refusal = refusal_now(v, now_us);
-    const struct queued_value *first;
+    int refusal = refusal_now(v);
 
     v->due_us = now_us < v->pause.end_us ? v->pause.end_us : INT64_MAX;
     if (refusal != POSTBAG_OK) {
         postbag__values_refuse(v, refusal);
         return;
     }
-    v->refusal = is_stopping ? POSTBAG_ELINK : POSTBAG_OK;
-    follow_pubacks(v);
-    while ((first = postbag__value_queue_first(&v->queue)) != NULL) {
-        /* A retained value is a state, which stays true until the next one. */
-        int64_t stale_us =
-            first->frame.retain ? INT64_MAX : first->added_us + STALE_US;
+    int reason = reason_to_wait(v, now_us, is_stopping);
 
-        if (now_us > stale_us) {
-            drop_first(v);
-        } else if (!send_first(v, &first->frame, now_us)) {
-            int64_t gap_us =
-                now_us < v->sent_us + POLL_US ? v->gap_us : POLL_US;
-
-            v->due_us = greater(now_us + gap_us, lesser(v->next_us, stale_us));
-            break;
-        }
+    v->refusal = is_stopping ? POSTBAG_ELINK : reason;
+    v->retained_refusal = is_stopping ? POSTBAG_ELINK : POSTBAG_OK;
+    v->is_catching_up |= postbag__value_pause_is_repeat(&v->pause, now_us);
+    v->is_catching_up &= !is_stopping;
+    if (reason != POSTBAG_OK) {
+        for (unsigned n = postbag__value_queue_replace(&v->queue); n > 0; n--)
+            count_drop(v);
+        return;
     }
+    follow_pubacks(v);
+    send_queued(v, now_us);
     follow_pubacks(v);
 }
 
@@ -265,6 +313,7 @@ void postbag__values_link_up(struct values *v, int64_t now_us)
                     ? POLL_US
                     : lesser(l->path.round_trip_ms * INT64_C(250), POLL_US);
     v->in_flight = v->ahead.bytes = 0;
+    v->is_up = 1;
     postbag__value_pause_link_up(&v->pause, l, now_us);
 }
 
@@ -276,14 +325,16 @@ int postbag__values_link_down(
     /* If the transport has reported no loss, we ended the connection ourselves. */
     int is_hang_up = end != SUSPICION_NO_ROWS && end != SUSPICION_SILENCE &&
                      l->lost_generation == l->generation && !l->is_outage;
+    int was_up = v->is_up;
 
+    v->is_up = 0;
     postbag__values_refuse(v, POSTBAG_ELINK);
     if (!is_hang_up || postbag__retry_expects_hang_up(r, end))
         return 0;
     int is_in_doubt = now_us < v->sender->flow.values_doubt_us;
     /* Values cannot wait, so resets between them must not add up to a long backoff. */
     int is_reset_between_values =
-        l->error_code != POSTBAG_EREFUSED && v->sent_us != 0 &&
+        was_up && l->error_code != POSTBAG_EREFUSED && v->sent_us != 0 &&
         now_us - v->sent_us < ACTIVE_US &&
         postbag__value_pause_has_lasted(&v->pause, l, now_us);
 
@@ -300,7 +351,7 @@ int postbag__values_link_down(
 void postbag__values_refuse(struct values *v, int refusal)
 {
     assert(refusal != POSTBAG_OK);
-    v->refusal = refusal;
+    v->refusal = v->retained_refusal = refusal;
     while (postbag__value_queue_first(&v->queue) != NULL)
         drop_first(v);
 }

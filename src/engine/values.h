@@ -3,6 +3,10 @@
  * Sends the *live values* of postbag_publish_live.  They wait briefly in memory,
  * leave with QoS 0 on the outbound connection, and are never stored or repeated.
  *
+ * While a connection awaits its SUBACK, or pauses after hang-ups (value_pause.h), only
+ * retained values are taken.  They wait, and meanwhile a newer one replaces an older
+ * one of its topic.  No value outlasts its connection.
+ *
  * No PUBACK paces them, so a flood would fill the socket's buffer and delay the
  * alarms behind it.  Only a few kilobytes of values may therefore be in flight.  A
  * value is known to have left when the transport has nothing more to transfer, or
@@ -24,13 +28,14 @@ struct values {
     struct sender *sender;
     struct value_queue queue;
     struct value_pause pause;
-    /* The error that a new value gets, or OK if values are taken. */
-    atomic_int refusal;
+    /* The errors that a new value gets without and with `retain`, or OK. */
+    atomic_int refusal, retained_refusal;
     atomic_int has_logged_no_qos0, has_logged_echo;
     struct log_limit rejections;
     /* The hashes of recently sent topics, each at its remainder. */
     _Atomic uint32_t sent_topics[ECHO_SLOTS];
 
+    int is_up; /* set from a connection's start to its end */
     /* The bytes of the values that may not have left yet. */
     uint32_t in_flight;
     /* The part of in_flight that was sent before stored message number `nth`. */
@@ -40,6 +45,10 @@ struct values {
     } ahead;
     int64_t next_us; /* no value is sent before this time */
     int64_t sent_us; /* when the last value was sent */
+    /* Set from a repeated pause until the queue is empty; see catch_up_us. */
+    int is_catching_up;
+    int64_t
+        sent_added_us; /* when the last value that was sent had been added */
     /* The transport's progress may be read this long after a send. */
     int64_t gap_us;
     int64_t due_us; /* when the next step is due */

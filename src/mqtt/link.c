@@ -95,7 +95,7 @@ void postbag__link_inspect(struct link *l, int64_t now_us)
 int postbag__link_is_alive(struct link *l, int64_t now_us)
 {
     postbag__link_inspect(l, now_us);
-    return postbag__link_may_send(l) && !l->path.is_outage &&
+    return postbag__link_stays_up(l) && !l->path.is_outage &&
            now_us >= l->hold_us;
 }
 
@@ -150,11 +150,32 @@ int postbag__link_is_starting(const struct link *l, int64_t now_us)
            l->connects == (l->state == LINK_UP);
 }
 
+/* Returns 1 if the transport has reported a CONNACK for the latest attempt. */
+static int had_connack(const struct link *l)
+{
+    return atomic_load(&l->up_generation) == l->generation;
+}
+
+/* Returns 1 if the sibling has returned since this waiting link failed.  A connection
+ * that ended during the sibling's attempt does not follow, because some brokers end
+ * the older of two connections with one login. */
+static int may_follow(const struct link *l)
+{
+    const struct link *other = l->sibling;
+
+    return other != NULL && other->state == LINK_UP && !l->is_first &&
+           !l->has_followed &&
+           l->failed_us <
+               (l->has_failed_attempt ? other->up_us : other->attempt_us);
+}
+
 /* Returns when a waiting link may make its next attempt. */
 static int64_t next_try(const struct link *l)
 {
     int64_t at_us = l->next_us;
 
+    if (may_follow(l))
+        return greater(l->sibling->up_us, l->sibling->hold_us);
     if (!l->is_first && !l->is_rejected)
         at_us = lesser(at_us, postbag__early_tries_deadline(&l->early));
     return at_us > l->hold_us ? at_us : l->hold_us;
@@ -241,18 +262,38 @@ static int is_slow(enum link_verdict verdict)
            verdict == LINK_QUOTA;
 }
 
+static int is_unanswered(const struct link *l)
+{
+    return l->state == LINK_CONNECTING && l->path.round_trip_ms == 0 &&
+           l->error_code != POSTBAG_EREFUSED;
+}
+
+/* Records a failure for may_follow.  A link that has followed may do so again only
+ * after a connection that worked, or after attempts of both links have failed.  So a
+ * link that the broker keeps refusing backs off, however often its sibling returns. */
+static void note_failure(struct link *l, int64_t now_us)
+{
+    int has_worked = l->state == LINK_UP && (l->proved || !l->was_used) &&
+                     l->error_code != POSTBAG_EREFUSED;
+
+    l->failed_us = is_unanswered(l) ? l->attempt_us : now_us;
+    l->has_failed_attempt = l->state != LINK_UP;
+    if (has_worked || is_stable(l, now_us) ||
+        (l->has_failed_attempt && l->sibling != NULL &&
+            l->sibling->has_failed_attempt))
+        l->has_followed = 0;
+}
+
 static uint32_t draw_delay(struct link *l)
 {
     uint32_t base = l->options.reconnect_base_ms;
     uint32_t cap = l->options.reconnect_cap_ms;
     uint32_t outage_cap = l->options.outage_retry_ms;
-    int is_unanswered = l->state == LINK_CONNECTING &&
-                        l->path.round_trip_ms == 0 &&
-                        l->error_code != POSTBAG_EREFUSED;
 
     if (is_slow(l->verdict) && base < SLOW_MS)
         base = SLOW_MS;
-    if ((l->is_outage || is_unanswered) && outage_cap != 0 && outage_cap < cap)
+    if ((l->is_outage || is_unanswered(l)) && outage_cap != 0 &&
+        outage_cap < cap)
         cap = outage_cap;
     return postbag__backoff_ms(l->failures, base, cap, random_bits(l));
 }
@@ -269,6 +310,7 @@ static void back_off(struct link *l, int64_t now_us)
      * used old credentials.  It is then retried at once. */
     int was_stale = l->state == LINK_CONNECTING && l->is_renewing;
 
+    note_failure(l, now_us);
     l->ends++;
     l->is_rejected |= is_slow(l->verdict);
     l->refusals += l->error_code == POSTBAG_EREFUSED;
@@ -397,7 +439,7 @@ static void classify_loss(struct link *l, int was_up)
 
 static enum link_change take_lost(struct link *l, int64_t now_us)
 {
-    int was_up = atomic_load(&l->up_generation) == l->generation;
+    int was_up = had_connack(l);
 
     classify_loss(l, was_up);
     postbag__link_inspect(l, now_us);
@@ -460,6 +502,7 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->up_us = now_us;
     l->handshake_us = now_us - l->attempt_us;
     l->early.left = 0;
+    l->has_failed_attempt = 0;
     l->hold_us = 0; /* the connection proves that the network is back */
     l->is_renewing = 0;
     l->suback_us = 0;
@@ -713,6 +756,7 @@ void postbag__link_leave(struct link *l, int64_t now_us)
         l->server = 0;
     }
     l->is_hasty = 0;
+    l->failed_us = now_us;
     wait_until(l, now_us, now_us);
 }
 
@@ -752,10 +796,15 @@ enum link_change postbag__link_step(struct link *l, int64_t now_us)
     if (l->state != LINK_WAITING)
         return step_connection(l, now_us);
     follow_clock(l, now_us);
-    if (now_us >= next_try(l)) {
-        notify(l, LINK_OPENING);
-        connect_now(l, now_us);
+    if (now_us < next_try(l))
+        return LINK_SAME;
+    if (may_follow(l)) {
+        log_notice(l, "trying at once, because the other link is back");
+        l->has_followed = 1;
+        l->server = l->sibling->info.server;
     }
+    notify(l, LINK_OPENING);
+    connect_now(l, now_us);
     return LINK_SAME;
 }
 
@@ -793,7 +842,7 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why)
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why)
 {
-    if (l->state != LINK_WAITING || l->failures <= failures)
+    if (l->state != LINK_WAITING || !had_connack(l) || l->failures <= failures)
         return;
     l->failures = failures;
     l->next_us = now_us + ms(draw_delay(l));

@@ -19,8 +19,8 @@
  * retry at the same moments after a power cut.  A connection that proves stable
  * resets the backoff.
  *
- * The details and exceptions are in link.c, at is_stable, back_off, retry_now
- * and pause_attempts.
+ * The details and exceptions are in link.c, at is_stable, back_off, retry_now,
+ * may_follow and pause_attempts.
  */
 #ifndef POSTBAG_SRC_LINK_H
 #define POSTBAG_SRC_LINK_H
@@ -122,8 +122,14 @@ struct link {
     int error_code;            /* code of the last failure, for the log */
 
     /* The engine's other link, or NULL.  Its round-trip time helps to judge how
-     * long a connection attempt of this link may wait for an answer. */
+     * long a connection attempt of this link may wait for an answer.  When it
+     * connects, this link *follows* it: it tries at once, despite its backoff. */
     const struct link *sibling;
+    /* When the link last failed, or when its unanswered attempt began.  Only a later
+     * return of the sibling is a reason to follow. */
+    int64_t failed_us;
+    int has_failed_attempt; /* the latest attempt to end has not connected */
+    int has_followed;       /* it may not follow again; see note_failure */
     struct postbag_path path;
     /* When `path` was last read from the transport. */
     int64_t inspected_us;
@@ -187,7 +193,7 @@ void postbag__link_note_network(
 /* Asks the transport for the state of the network path, such as its round-trip
  * time, and stores it in l->path. */
 void postbag__link_inspect(struct link *l, int64_t now_us);
-/* Returns 1 if the link may send, and is not known to be dead.  This reads l->path
+/* Returns 1 if the link is up to stay, and is not known to be dead.  This reads l->path
  * again. */
 int postbag__link_is_alive(struct link *l, int64_t now_us);
 /* Returns the time at which postbag__link_step must be called again. */
@@ -196,7 +202,8 @@ int64_t postbag__link_deadline(const struct link *l);
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
 /* Shortens the backoff by lowering l->failures to `failures`, and logs `why`.  Call
  * it when the cause of the link's failures has been removed.  It does nothing
- * unless the link is in LINK_WAITING and l->failures is higher than `failures`. */
+ * unless the link waits after the end of a connection, and l->failures is higher than
+ * `failures`.  So the backoff always grows while attempts fail. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
 /* Call when the broker has refused a message because its topic is forbidden.
@@ -221,13 +228,18 @@ void postbag__link_update(struct link *l, int64_t now_us,
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
+/* Returns 1 if the link is connected, and no disconnect is planned. */
+static inline int postbag__link_stays_up(const struct link *l)
+{
+    return l->state == LINK_UP && !l->is_leaving;
+}
+
 /* Returns 1 if messages may be sent now.  Messages wait while a SUBSCRIBE is
  * unanswered, unless l->sends_early is set.  Without this wait, we would not know
  * whether a message or the SUBSCRIBE made the broker hang up. */
 static inline int postbag__link_may_send(const struct link *l)
 {
-    return l->state == LINK_UP && !l->is_leaving &&
-           (l->suback_us == 0 || l->sends_early);
+    return postbag__link_stays_up(l) && (l->suback_us == 0 || l->sends_early);
 }
 
 /* The transport's callbacks report events through these functions, from any

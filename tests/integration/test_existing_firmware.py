@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pages
 import rig
+from faultproxy import Faults, Proxy
 from reader import Reader
 
 PAGE = "docs/guides/existing-firmware.md"
@@ -255,12 +256,12 @@ class Meter(rig.Case):
                                       topic="acme/+/status", kind=Message)
         wait_status("offline")
 
-    def build_daemon(self):
+    def build_daemon(self, source=DAEMON, uri=None):
         code = pages.only_block(PAGE, "### Options in C", "c")
         code = code.replace("/var/lib/acme/mqtt.db", self.db_path).replace(
-            "tcp://127.0.0.1:1883", self.mosquitto.uri())
+            "tcp://127.0.0.1:1883", uri or self.mosquitto.uri())
         Path(self.folder, "daemon.c").write_text(
-            code + DAEMON.read_text("utf-8"), "utf-8")
+            code + source.read_text("utf-8"), "utf-8")
         subprocess.run(["make", "-s", "-f", EXAMPLE / "Makefile", "daemon"],
                        cwd=self.folder, check=True,
                        env={**os.environ, **self.env})
@@ -295,6 +296,40 @@ class Meter(rig.Case):
         wait_status("online", "offline", "online")
         self.assertEqual(set(re.findall(
             r"from M42 \(d0, (q\d, r\d)", self.mosquitto.err())), {"q0, r1"})
+
+    def test_retained_states_are_right_without_a_retry(self):
+        def wait_states(connects):
+            """A new subscriber shows what the broker retains."""
+            expected = {f"acme/M42/state/{i}": str(connects)
+                        for i in range(300)}
+
+            def states(subscriber):
+                return {message.topic: message.payload
+                        for message in subscriber.messages()
+                        if "/state/" in message.topic}
+            rig.wait_for(lambda: states(self.server) == expected, "the states")
+            late = self.subscriber(self.mosquitto, name=f"late{connects}",
+                                   topic="acme/#", kind=Message)
+            rig.wait_for(lambda: states(late) == expected, "retained states")
+        self.prepare()
+        proxy = Proxy(self.mosquitto.port, Faults(delay_ms=100))
+        self.addCleanup(proxy.close)
+        self.build_daemon(DAEMON.with_name("states.c"), proxy.uri())
+        daemon = self.start()
+        wait_states(1)
+        for connects in (2, 3, 4):
+            proxy.cut()
+            daemon.wait_out(f"published {connects}\n")
+            if connects == 2:
+                wait_states(2)
+        daemon.wait_err("live values pause")
+        wait_states(4)
+        failures = daemon.err().count("next try in")
+        proxy.close_door()
+        proxy.cut()
+        daemon.wait_err("next try in", failures + 3)
+        proxy.open_door()
+        wait_states(5)
 
     def test_relay_sends_the_outbox_after_a_fallback(self):
         self.prepare()
