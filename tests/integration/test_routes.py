@@ -153,6 +153,7 @@ class Routes(routes.Case):
             self.assertNotIn(base64.b64encode(b"gw:s3cret").decode(), said)
 
     def test_invalid_proxy_setting_is_refused_without_showing_password(self):
+        os.chmod(self.folder, 0o755)
         for text, url, mode in (
                 ("must begin with http://", "socks5://gw:s3cret@h", 0o600),
                 ("percent-encoding", "http://gw:s3cret%@h", 0o600),

@@ -20,6 +20,7 @@ ALLOWED_IN_GATE = (
     "the system call numbers are unknown",
     "the baseline is that of 64-bit CPUs",
     "the build folder is in RAM",
+    "the temporary folder has a file system of its own",
     # One case of clients_card must act within a pause of the client.
     "the machine is too busy",
 )

@@ -46,6 +46,7 @@ class Check(RelayCase):
                     (firmware.returncode, firmware.stderr))]
 
     def test_firmware_and_relay_give_the_same_error_for_a_bad_config(self):
+        os.chmod(self.folder, 0o755)
         for parts in (
                 {"postbag": "windw = 20"}, {"postbag": "window = 1"},
                 {"postbag": "overflow = never"}, {"postbag": "what"},

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests the variables that let one configuration file serve a whole fleet.
 Also tests the warnings about settings that are unfit for production."""
+import os
 import pathlib
 import re
 import socket
@@ -13,6 +14,10 @@ DESK = "[postbag]\ndb = {db}\n{postbag}\n[mqtt]\nuri = {uri}\n{mqtt}\n"
 
 
 class Case(RelayCase):
+    def setUp(self):
+        super().setUp()
+        os.chmod(self.folder, 0o755)
+
     def check(self, before="", env=None, mode=0o644, **parts):
         text = before + DESK.format(**{
             "db": self.db, "uri": "tcp://127.0.0.1:1", "postbag": "",

@@ -256,6 +256,7 @@ class Configuration(CliTest):
         self.complains("[postbag]\nkeep_s = -1\n[nonsense", "keep_s")
 
     def test_config_all_texts_together_have_room(self):
+        os.chmod(self.folder, 0o755)
         longest = "y" * 190
         self.assertEqual(self.run_cli(
             "relay", "--config", self.write(

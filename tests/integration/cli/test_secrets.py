@@ -50,10 +50,11 @@ class Secrets(CliTest):
 
     def volume(self, mode: str) -> str:
         """Returns a script that mounts outer/inner as Kubernetes would."""
+        self.write("source", "x")
         return ("mount -n -t tmpfs -o mode=755 none outer/inner;"
                 " mkdir -m 755 outer/inner/..data;"
                 " install -m 644 relay.ini outer/inner/relay.ini;"
-                " echo x | install -m 644 /dev/stdin outer/inner/..data/secret;"
+                " install -m 644 source outer/inner/..data/secret;"
                 " ln -s ..data/secret outer/inner/secret;"
                 f" mount -n -o remount,bind,{mode} outer/inner")
 
@@ -125,7 +126,7 @@ class Secrets(CliTest):
     def test_read_only_view_of_the_root_file_system_is_refused(self) -> None:
         """systemd's ProtectSystem makes /etc read-only for one service."""
         if os.stat(self.folder).st_dev != os.stat("/").st_dev:
-            self.skipTest("not permitted: a folder on the root file system")
+            self.skipTest("the temporary folder has a file system of its own")
         config = self.config(f"password_file = {self.secret}")
         self.assertIn("chmod o=", self.check_mounted(
             "mount -n --bind outer outer; mount -n -o remount,bind,ro outer",
