@@ -188,7 +188,6 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
                                   : fits_any_disk(rows,
                                         held->live_bytes + held->dead_bytes);
     int64_t trimmed; /* dead letters that are about to be dropped */
-    int uses_defaults;
     int err = count_copies(l, ctx, held);
 
     if (err != POSTBAG_OK)
@@ -214,15 +213,17 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     l->max_dead_bytes =
         limit_of(c->dead_max_bytes, !l->dead_use_share, HELD_DEFAULT_BYTES);
 
-    /* Fall back on the default limits if the queue exceeds its share of the disk
-     * and the caller keeps the excess rows.  Otherwise nothing would stop the queue
-     * from growing. */
-    uses_defaults = l->is_fixed || (l->excess > trimmed && !drops_excess);
-    l->max_rows = limit_of(c->held_max_rows, uses_defaults, HELD_DEFAULT_ROWS);
-    l->max_bytes =
-        limit_of(c->held_max_bytes, uses_defaults, HELD_DEFAULT_BYTES);
+    l->max_rows = limit_of(c->held_max_rows, l->is_fixed, HELD_DEFAULT_ROWS);
+    l->max_bytes = limit_of(c->held_max_bytes, l->is_fixed, HELD_DEFAULT_BYTES);
     l->max_per_key =
-        limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
+        limit_of(c->held_max_per_key, l->is_fixed, DEFAULT_PER_KEY);
+    /* If the caller keeps the excess rows, only a limit stops the queue's growth.
+     * Choose it so that bulk stops at the queue's share of the disk. */
+    if (!l->is_fixed && l->excess > trimmed && !drops_excess) {
+        int64_t fit = held->live - l->copies.rows - (l->excess - trimmed);
+
+        l->max_rows = (uint32_t)greater(fit * FULL / BULK_STOPS, 1);
+    }
     if (l->is_fixed)
         /* With fixed limits, is_ample depends on l->max_rows and l->max_bytes.
          * Those have only just been set, so compute is_ample again. */

@@ -21,7 +21,7 @@
  * or dead_max_bytes.
  *
  * If the queue exceeds its share even without the dead letters, refused messages are
- * dropped (retry/pass.c).  If dropping is not allowed, see
+ * dropped (retry/pass.c), but only with overflow = drop_oldest.  Otherwise see
  * postbag__held_limit_update.
  *
  * The copies that a replay has queued count against none of these limits, so that a
@@ -79,7 +79,7 @@ struct held_limit {
  * of the disk:
  * - Pass 1 if the caller then drops the excess rows.
  * - Pass 0 if the caller keeps them.  To stop further growth, this function then
- *   sets the limits to HELD_DEFAULT_ROWS and HELD_DEFAULT_BYTES. */
+ *   sets max_rows, so that bulk stops at the share. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);

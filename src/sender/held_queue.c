@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/lesser.h"
 #include "outbox/outbox_store.h"
+#include "schema/meta_keys.h"
 
 #define AWAITS_REQUEUE "dest = ?1 AND state = 'dead' AND due_ms IS NOT NULL"
 #define REQUEUE \
@@ -101,6 +102,19 @@ static void watch_limit(struct held_queue *h)
             "fewer messages are held: new ones are sent again");
 }
 
+/* Reads the stored option `overflow`, because another relay may have set it. */
+static int read_drops_excess(struct held_queue *h)
+{
+    int found = h->is_refused ? SQL_FIND(h->ctx->db,
+                                    "SELECT 1 FROM outbox_meta WHERE key = ?1"
+                                    " AND value = 'drop_oldest'",
+                                    SQL_TEXT(META_OVERFLOW))
+                              : 0;
+
+    h->drops_excess = found == 1;
+    return found < 0 ? found : POSTBAG_OK;
+}
+
 /* This function must read the newest seq before it reads the pause flag.  In the
  * opposite order, `postbag pause` and then a put could commit between the two
  * reads.  The relay would see the new row but not the pause, and would send the
@@ -116,6 +130,8 @@ int postbag__held_queue_refresh(struct held_queue *h)
         err = postbag__pauses_refresh(h->pauses);
     if (err == POSTBAG_OK)
         err = postbag__held_stats(&ctx->dest, &h->stats);
+    if (err == POSTBAG_OK)
+        err = read_drops_excess(h);
     if (err == POSTBAG_OK)
         err = postbag__held_limit_update(
             &h->limit, ctx, &h->stats, h->drops_excess);
@@ -141,11 +157,11 @@ void postbag__held_queue_try_refresh(struct held_queue *h)
     h->is_stale = postbag__held_queue_refresh(h) != POSTBAG_OK;
 }
 
-void postbag__held_queue_set_drops_excess(
-    struct held_queue *h, int drops_excess)
+void postbag__held_queue_set_refused(struct held_queue *h, int is_refused)
 {
-    h->is_stale |= drops_excess != h->drops_excess && h->limit.excess > 0;
-    h->drops_excess = drops_excess;
+    h->is_stale |= is_refused != h->is_refused && h->limit.excess > 0;
+    h->is_refused = is_refused;
+    h->drops_excess &= is_refused;
 }
 
 void postbag__held_queue_invalidate(struct held_queue *h)
@@ -198,7 +214,8 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
 }
 
 /* Rows in flight count against the held queue's limit, because they may be
- * refused and then be held.
+ * refused and then be held.  But a share of the disk never keeps an urgent row from
+ * being sent.
  *
  * A full queue could deadlock a lane.  The held rows cannot be retried until the
  * cursor has passed them.  The cursor waits for the lane's first row to be settled.
@@ -210,6 +227,8 @@ int postbag__held_queue_has_room(
 {
     struct lane *lanes = h->cursor->lanes;
 
+    if (lane != 0 && !h->limit.is_fixed)
+        return 1;
     if (postbag__held_limit_allows(&h->limit, h->stats.live + h->window->used,
             h->stats.live_bytes + (int64_t)h->window->bytes, lane == 0))
         return 1;

@@ -58,8 +58,9 @@ struct held_queue {
 
     struct held_stats stats;
     struct held_limit limit;
+    int is_refused; /* the broker is refusing messages */
     /* Set if rows are to be dropped when the queue exceeds its share of the
-     * disk. */
+     * disk.  That needs is_refused, and the option overflow = drop_oldest. */
     int drops_excess;
     struct ended_row ended[HELD_GROUP]; /* in the order in which they ended */
     int ended_count;
@@ -95,9 +96,8 @@ void postbag__held_queue_invalidate(struct held_queue *h);
  * log, or a cursor that has yet to be saved. */
 int postbag__held_queue_has_work(const struct held_queue *h);
 
-/* Sets whether the rows that exceed the queue's share of the disk are dropped. */
-void postbag__held_queue_set_drops_excess(
-    struct held_queue *h, int drops_excess);
+/* Sets whether the broker is refusing messages; see drops_excess. */
+void postbag__held_queue_set_refused(struct held_queue *h, int is_refused);
 /* Returns when to retry after this many failures. */
 struct due postbag__held_queue_backoff(
     const struct held_queue *h, int failures);

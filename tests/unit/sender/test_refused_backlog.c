@@ -285,6 +285,7 @@ CASE(test_refused_rows_dropped_for_lack_of_disk_space_are_recorded)
 {
     const int64_t disk = 4 << 20;
 
+    b->r.options.overflow = "drop_oldest";
     b->w.sim.room.size_bytes = disk;
     connect_broker(&b->r);
     for (int i = 1; i <= 40; i++) {
