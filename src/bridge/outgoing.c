@@ -55,32 +55,45 @@ static int has_id_in_payload(
     return found == 1;
 }
 
-static int has_own_id(
+/* Returns the first user property of this name, or NULL. */
+static const char *property(const struct postbag_frame *f, const char *name)
+{
+    for (size_t i = 0; i < f->property_count; i++)
+        if (strcmp(f->properties[i].name, name) == 0)
+            return f->properties[i].value;
+    return NULL;
+}
+
+/* Returns 1 if the message has an envelope of its own, so that Postbag must add
+ * no attributes.  An id alone is no envelope: the message keeps it, and gets the
+ * other attributes, which a receipt needs. */
+static int has_envelope(
     struct store *s, const struct postbag_frame *f, struct converted *out)
 {
     static const char event[] = "application/cloudevents";
+    const char *id = property(f, "id");
+    int is_event = has_id_in_payload(s, f, out) ||
+                   (f->content_type != NULL &&
+                       strncasecmp(f->content_type, event, strlen(event)) == 0);
 
-    for (size_t i = 0; i < f->property_count; i++) {
-        if (strcmp(f->properties[i].name, "id") == 0) {
-            adopt_id(out, f->properties[i].value);
-            return 1;
-        }
-    }
-    return has_id_in_payload(s, f, out) ||
-           (f->content_type != NULL &&
-               strncasecmp(f->content_type, event, strlen(event)) == 0);
+    if (id == NULL)
+        return is_event;
+    out->message.id = NULL;
+    adopt_id(out, id);
+    return is_event || property(f, "specversion") != NULL ||
+           property(f, "source") != NULL || property(f, "sequence") != NULL;
 }
 
 /* ---- headers ----------------------------------------------------------- */
 
 static char *make_headers(
-    const struct store *s, const struct postbag_frame *f, int has_id)
+    const struct store *s, const struct postbag_frame *f, int is_whole)
 {
     struct jsonobject json = {0};
     char via[VIA_DIGITS + 1] = "";
 
     postbag__jsonobject_add(
-        &json, "postbag.forwarded", has_id ? "own id" : "no id");
+        &json, "postbag.forwarded", is_whole ? "own id" : "no id");
     frame_append_properties(&json, f, NULL);
     if (f->response_topic != NULL)
         postbag__jsonobject_add(&json, "response_topic", f->response_topic);
@@ -93,7 +106,7 @@ static char *make_headers(
         json.failed |= hex == NULL;
         postbag__free(hex);
     }
-    if (has_id && !s->options.is_raw)
+    if ((is_whole || property(f, "id") != NULL) && !s->options.is_raw)
         postbag__jsonobject_add(
             &json, "0:" VIA, memcpy(via, s->stream, VIA_DIGITS));
     return postbag__jsonobject_end(&json);
@@ -130,7 +143,7 @@ static int convert(struct store *s, const struct route_options *r,
         .retain = f->retain && r->retain,
         .is_text = f->is_text,
     };
-    m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
+    m->headers = out->headers = make_headers(s, f, has_envelope(s, f, out));
     /* A new message replaces a waiting one that has the same m->coalesce.  We use
      * the topic for that, such as "a/b".  A retained message uses "#a/b" instead,
      * so that a message without RETAIN cannot replace it.  This name cannot clash

@@ -99,6 +99,22 @@ class Content(Case):
         for message in self.cloud.messages:
             self.assertIn("id", dict(message.user))
 
+    def test_message_with_only_an_id_keeps_it_and_needs_a_receipt(self):
+        self.forward(postbag="receipt_topic = r")
+        sensor = self.client(self.local, "sensor", None)
+        sensor.send("t", "whole", user([("id", "A-1"), ("source", "/s")]))
+        sensor.send("t", EVENT, user([("id", "A-2")]))
+        sensor.send("t", "last", user([("id", "A-3")]))
+        self.cloud.until("last")
+        *whole, last = (one.user for one in self.cloud.messages
+                        if one.topic == "t")
+        self.assertEqual([value for name, value in last if name == "id"],
+                         ["A-3"])
+        self.assertLessEqual({"source", "sequence"}, dict(last).keys())
+        self.assertEqual([list(dict(each)) for each in whole],
+                         [["id", "source", "postbagvia"], ["id", "postbagvia"]])
+        self.wait_for_status(delivered=3, unconfirmed=1)
+
     def test_raw_envelope_adds_no_properties_to_a_forwarded_message(self):
         self.forward(postbag="envelope = raw")
         sensor = self.client(self.local, "sensor", None)
