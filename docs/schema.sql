@@ -527,6 +527,11 @@ CREATE TABLE outbox_detach(dest TEXT PRIMARY KEY,
    after_s INTEGER NOT NULL,
    after_bytes INTEGER NOT NULL) STRICT, WITHOUT ROWID;
 
+-- Only with topic_prefixes
+
+CREATE TABLE outbox_prefix_rule(dest TEXT PRIMARY KEY,
+   epoch INTEGER NOT NULL) STRICT, WITHOUT ROWID;
+
 -- Only after dead discard --topic
 
 CREATE TABLE outbox_discard(

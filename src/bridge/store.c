@@ -63,8 +63,8 @@ int store_attach(struct store *s, struct postbag *engine)
     (void)snprintf(o->dest, sizeof(o->dest), "%s", c->dest);
     (void)snprintf(
         o->health_topic, sizeof(o->health_topic), "%s", c->health_topic);
-    (void)snprintf(
-        o->receipt_topic, sizeof(o->receipt_topic), "%s", c->receipt_topic);
+    (void)snprintf(o->receipt_topic, sizeof(o->receipt_topic), "%s",
+        engine->engine.sender.ctx.config->receipt_topic);
     if (err == POSTBAG_OK)
         err = open_writer(s, engine);
     return err == POSTBAG_OK ? store_read_stream(s) : err;

@@ -13,10 +13,13 @@
 #include "inbox/inbox_limit.h"
 #include "outbox/dest_store.h"
 #include "outbox/limit_store.h"
+#include "outbox/prefix_store.h"
 #include "outbox/profile_store.h"
+#include "outbox/receipt_store.h"
 #include "postbag/transport.h"
 #include "schema/meta_keys.h"
 #include "schema/schema.h"
+#include "sender/receipts/receipts.h"
 
 /* ---- checking ---- */
 
@@ -221,6 +224,9 @@ int postbag__settings_check(
         err = check_broker_options(s);
     if (err == POSTBAG_OK)
         err = check_compress(ctx);
+    if (err == POSTBAG_OK)
+        err = postbag__prefixes_check(
+            ctx->config->topic_prefixes, &ctx->db->fault);
     return err == POSTBAG_OK ? check_overflow(ctx) : err;
 }
 
@@ -390,6 +396,20 @@ static int store_profile(struct settings *s)
     return err == POSTBAG_OK ? check_profile(s) : err;
 }
 
+/* A relay without the option topic_prefixes removes the rule, unless it continues
+ * the last relay's receipts, which the rule protects. */
+static int store_prefixes(const struct settings *s)
+{
+    const struct postbag_config *c = s->ctx->config;
+    const struct dest dest = {s->ctx->db, c->dest};
+
+    if (c->topic_prefixes[0] == '\0' && postbag__receipts_may_inherit(c) &&
+        s->profile == postbag_profile_find("any") &&
+        postbag__receipt_is_used(&dest) == 1)
+        return POSTBAG_OK;
+    return postbag__prefixes_set(dest.db, dest.name, c->topic_prefixes);
+}
+
 /* Warns if sector_padding is on but a page is smaller than a sector.  Several pages
  * then share a sector.  A power cut while a checkpoint writes one of them can
  * damage the others, and the WAL has no copy of the others. */
@@ -423,6 +443,8 @@ int postbag__settings_store(struct settings *s)
     if (err == POSTBAG_OK)
         err = store_profile(s);
     if (err == POSTBAG_OK)
+        err = store_prefixes(s);
+    if (err == POSTBAG_OK)
         err = postbag__padding_store(s->ctx->db);
     if (err == POSTBAG_OK)
         err = warn_of_small_pages(s->ctx);
@@ -436,6 +458,8 @@ int postbag__settings_restore(const struct settings *s)
 
     if (ctx->config->profile[0] != '\0')
         err = postbag__profile_set(ctx->db, ctx->config->dest, s->profile);
+    if (err == POSTBAG_OK)
+        err = store_prefixes(s);
     if (err == POSTBAG_OK)
         err = postbag__padding_store(ctx->db);
     return err == POSTBAG_OK ? store_limits(ctx) : err;

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "outbox/discard_store.h"
 #include "outbox/discarded_store.h"
+#include "outbox/prefix_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/retention.h"
 #include "outbox/sources.h"
@@ -137,6 +138,8 @@ static int drop(struct db *db, const char *name)
             "it is the last destination and cannot be removed");
     if (err == POSTBAG_OK)
         err = postbag__profile_forget(db, name);
+    if (err == POSTBAG_OK)
+        err = postbag__prefixes_forget(db, name);
     return err == POSTBAG_OK ? delete_rows(db, name) : err;
 }
 

@@ -3,6 +3,7 @@
 #include "outbox/fence.h"
 
 #include "db/db.h"
+#include "outbox/prefix_store.h"
 #include "outbox/receipt_options.h"
 #include "outbox/retention.h"
 
@@ -19,5 +20,7 @@ int postbag__fence(const struct dest *d)
     err = postbag__receipt_options_skip_epoch(d->db, d->name, epoch);
     if (err == POSTBAG_OK)
         err = postbag__retention_skip_epoch(d->db, d->name, epoch);
+    if (err == POSTBAG_OK)
+        err = postbag__prefixes_follow_epoch(d->db, d->name, epoch);
     return err == POSTBAG_OK ? 1 : err;
 }

@@ -42,7 +42,7 @@ POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
  *
  * Set is_current to 0 if the unconfirmed rows may have been sent with other
  * options.  A later read then returns RECEIPT_OPTIONS_STALE.  Stale options are
- * still useful, because a relay with the option receipt_inherit takes its receipt
+ * still useful, because a relay without the option receipt_topic takes its receipt
  * settings from the database. */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);

@@ -89,8 +89,9 @@ static struct stored wanted_row(
     const struct retention *r, const struct stored *old)
 {
     const struct postbag_config *c = r->config;
-    int is_substitute = r->has_no_file || r->lease->has_stood_by ||
-                        (c->receipt_inherit && !old->receipt_inherit);
+    int is_substitute =
+        r->has_no_file || r->lease->has_stood_by ||
+        (c->receipt_inherit ? !old->receipt_inherit : r->inherits_receipts);
     struct stored row = {
         .values = {c->keep_s, c->keep_rows,
             c->session_expiry_s > WEEK_S ? c->session_expiry_s : 0,

@@ -35,6 +35,7 @@ struct retention {
     struct lease *lease;
     int has_no_file; /* set for `postbag relay DB --uri URI` */
 
+    int inherits_receipts;     /* set by the sender */
     int64_t own[KEEP_OPTIONS]; /* of this destination; 0 means not set */
     int64_t all[KEEP_OPTIONS]; /* in force for the database */
     int is_saved;              /* since the lease was acquired */

@@ -6,14 +6,6 @@
 
 #include "base/topicfilter.h"
 
-/* If a message was forwarded from a local broker, its column `headers` starts
- * with this text.  The value that follows is "own id" if the message has an id
- * of its own or is a CloudEvent, and otherwise "no id".
- *
- * The message's user properties come next.  Each is a header named "N:name",
- * where N is the property's position. */
-#define FORWARDED "{\"postbag.forwarded\":"
-
 /* If `text` begins with `start`, returns the rest of `text`.  Otherwise returns
  * NULL. */
 static const char *after(const char *text, const char *start)

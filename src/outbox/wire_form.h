@@ -8,6 +8,14 @@
 #include "mqtt/profile.h"
 #include "outbox/row.h"
 
+/* If a message was forwarded from a local broker, its column `headers` starts
+ * with this text.  The value that follows is "own id" if the message has an
+ * envelope of its own.  Otherwise it is "no id", even with a user property "id".
+ *
+ * The message's user properties come next.  Each is a header named "N:name",
+ * where N is the property's position. */
+#define FORWARDED "{\"postbag.forwarded\":"
+
 /* The options that decide whether a row is sent as a CloudEvent, and whether it
  * needs a receipt.  They apply if the option `envelope` is "cloudevents".  All
  * pointers are borrowed. */

@@ -25,6 +25,10 @@
     " after_s INTEGER NOT NULL, after_bytes INTEGER NOT NULL)" \
     " STRICT, WITHOUT ROWID"
 
+#define CREATE_OUTBOX_PREFIX_RULE \
+    "CREATE TABLE IF NOT EXISTS outbox_prefix_rule(dest TEXT PRIMARY KEY," \
+    " epoch INTEGER NOT NULL) STRICT, WITHOUT ROWID"
+
 #define CREATE_OUTBOX_DISCARD \
     "CREATE TABLE IF NOT EXISTS outbox_discard(" \
     " dest TEXT NOT NULL, topic TEXT NOT NULL," \

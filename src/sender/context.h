@@ -23,7 +23,7 @@ struct sender_context {
     const struct postbag_port *port;
     const struct log *log;
     struct lease *lease;
-    const struct retention *retention;
+    struct retention *retention;
     struct link *link;
     /* Says why the device's name may be wrong; normally empty or NULL.  When the
      * broker refuses a message, the log line normally advises checking the broker's

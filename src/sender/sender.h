@@ -42,7 +42,7 @@ struct sender_setup {
     struct shared *shared;
     const struct log *log;
     struct lease *lease;
-    const struct retention *retention;
+    struct retention *retention;
     struct link *link;
     /* Why the device's name may be wrong, or "" or NULL if the name seems right. */
     const char *name_mismatch;

@@ -6,6 +6,7 @@ To skip building the last release's `postbag` command, set
 POSTBAG_RELEASE_COMMAND to the path of an existing one.
 """
 import os
+import re
 import subprocess
 import sys
 import unittest
@@ -51,7 +52,9 @@ def backend(version=LAST):
 def roll_back_file(path: Path) -> None:
     """Takes the step of "Rolling back" for a file from today's `setup`."""
     text = path.read_text("utf-8")
-    path.write_text(text.replace("yield_to_narrower = 1\n", ""), "utf-8")
+    path.write_text(re.sub(
+        r"(?m)^(yield_to_narrower = 1|receipt_topic = none"
+        r"|topic_prefixes = .*)\n", "", text), "utf-8")
 
 
 def only_in_proof(*classes):

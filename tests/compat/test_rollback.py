@@ -222,6 +222,18 @@ class Resend(Case):
              ini], capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
 
+    def test_old_release_ends_the_rule_of_topic_prefixes(self):
+        put = "INSERT INTO outbox(topic, payload) VALUES ('other', 'x')"
+        self.options = {"topic_prefixes": "gw/"}
+        self.take_over(rig.COMMAND, self.put)
+        with self.assertRaisesRegex(sqlite3.IntegrityError, "topic_prefixes"):
+            self.db.rows(put)
+        self.ok_with(self.old, "verify")
+        self.options = {}
+        self.take_over(self.old, self.put)
+        self.db.rows(put)
+        self.ok_with(self.old, "verify")
+
 
 class SmallDisk(Case):
     def setUp(self):

@@ -68,7 +68,7 @@ static int open_engine(struct postbag **out, char **argv)
         .source = SOURCE,
         .reply_topics = REPLY_TOPICS,
         .reply_dead = 1,
-        .receipt_topic = argv[4], /* NULL: no receipts */
+        .receipt_topic = argv[4], /* may be NULL or "none" */
         .receipt_s = 1,
         /* Reconnecting costs nothing on a wired link, so retry soon and reset the
          * backoff soon. The defaults suit a modem. */

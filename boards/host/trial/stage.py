@@ -223,7 +223,7 @@ class Stage:
 
     # ---- firmware ----------------------------------------------------------
 
-    def start_firmware(self, *receipt_topic):
+    def start_firmware(self, receipt_topic="none"):
         environment = without_proxies() | {
             # Not as a path: there a space would end it.
             "LD_PRELOAD": "postbag_count_io.so",
@@ -235,7 +235,7 @@ class Stage:
                 "firmware.log",
                 os.path.join(self.bin, "postbag_demo_firmware"), self.db,
                 f"tcp://127.0.0.1:{self.wire.port}", self.path("run"),
-                *receipt_topic, stdout=commits, env=environment)
+                receipt_topic, stdout=commits, env=environment)
 
     def _need_firmware(self) -> None:
         if self.firmware.poll() is not None:

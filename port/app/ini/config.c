@@ -56,6 +56,14 @@ void config_wipe(struct config *c)
 
 /* ---- queries ---- */
 
+int config_has_receipts(const struct config *c)
+{
+    const char *topic = c->engine.receipt_topic;
+
+    return topic != NULL && topic[0] != '\0' &&
+           strcmp(topic, POSTBAG_NO_RECEIPTS) != 0;
+}
+
 int config_count(const struct config *c, enum section_type type)
 {
     int count = 0;

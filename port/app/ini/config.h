@@ -54,6 +54,9 @@ enum { INBOUND_ID_BYTES = 512 };
 struct postbag_paho_config config_inbound_mqtt(
     const struct config *c, char id[INBOUND_ID_BYTES]);
 
+/* Does the file itself switch receipts on? */
+int config_has_receipts(const struct config *c);
+
 /* The number of sections of this kind. */
 int config_count(const struct config *c, enum section_type type);
 

@@ -45,9 +45,6 @@ int config_of_args(struct config *out, const struct args *args)
         return cli_error(CLI_USAGE, "give --config FILE, or DB and --uri URI");
     ini_begin(out, "command line", &for_relay);
     out->engine.db_path = db;
-    /* Keep the database's stored setting for receipts.  Only a configuration file
-     * can switch receipts off. */
-    out->engine.receipt_inherit = 1;
     out->engine.single_process = (uint32_t)args->single_process;
     out->engine.sector_padding = (uint32_t)args->sector_padding;
     out->mqtt.uri = args->uri;

@@ -206,7 +206,7 @@ static int test_publish(struct probe *p)
 
     if (is_set(topic)) {
         reason = publish_text(p, topic, OFFLINE);
-    } else if (is_set(e->receipt_topic)) {
+    } else if (config_has_receipts(p->config)) {
         topic = receipt_topic(p, "ask", ask);
         reason = publish_question(p, topic);
     } else {
@@ -305,7 +305,7 @@ void probe_steps(struct steps *s, const struct login *login)
     steps_set_connection(
         s, is_up ? NULL : p.client.error, is_up ? p.client.stall : NULL);
     if (is_up && test_publish(&p) && test_subscription(&p) &&
-        is_set(p.config->engine.receipt_topic))
+        config_has_receipts(p.config))
         test_receipt(&p);
     client_close(&p.client);
 }

@@ -172,6 +172,6 @@ void relay_steps(struct steps *s, const struct report *r)
     set_publish(s, r, &l);
     if (config_count(c, SECTION_CONSUMER) > 0)
         set_subscription(s, &l);
-    if (c->engine.receipt_topic != NULL)
+    if (config_has_receipts(c))
         set_receipt(s, &l);
 }

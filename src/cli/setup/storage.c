@@ -11,8 +11,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "admin/admin.h"
 #include "base/lesser.h"
 #include "common/cli.h"
+#include "outbox/prefix_store.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
 
@@ -209,7 +211,22 @@ static int has_application_tables(const char *path)
     return has_tables;
 }
 
-int storage_make_database(const struct plan *p)
+/* Lets the rule apply to a program that puts before the relay's first start. */
+static int store_prefixes(const struct postbag_admin_config *config,
+    const char *prefixes, struct postbag_fault *why)
+{
+    struct postbag_admin *admin;
+    int err = postbag_admin_open(&admin, config, why);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__prefixes_set(&admin->db, "main", prefixes);
+    *why = admin->db.fault;
+    postbag_admin_close(admin);
+    return err;
+}
+
+int storage_make_database(const struct plan *p, const char *prefixes)
 {
     struct stat info;
     int is_new = stat(p->db, &info) != 0 || info.st_size == 0;
@@ -229,6 +246,9 @@ int storage_make_database(const struct plan *p)
             p->db, strerror(errno)); /* NOLINT(concurrency-mt-unsafe) */
     mode_t mask = umask(077);
     int err = postbag_admin_init(&config, 0, &why);
+    /* An existing database may still serve a program with another file. */
+    if (err == POSTBAG_OK && is_new && prefixes != NULL)
+        err = store_prefixes(&config, prefixes, &why);
     (void)umask(mask);
     if (err != POSTBAG_OK)
         return cli_fail(p->db, &why);

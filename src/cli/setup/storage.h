@@ -30,7 +30,8 @@ int storage_set_limits(struct plan *p);
 int storage_make_folders(const char *path, const struct owner *owner);
 
 /* Creates a database that only its owner can access, or adds Postbag's tables to
- * an existing database.  Call this as the user p->owner. */
-int storage_make_database(const struct plan *p);
+ * an existing database.  Call this as the user p->owner.  `prefixes` is the option
+ * topic_prefixes, or NULL. */
+int storage_make_database(const struct plan *p, const char *prefixes);
 
 #endif

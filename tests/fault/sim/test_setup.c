@@ -67,6 +67,7 @@ static void change_addresses(struct postbag_config *c)
     c->receipt_topic = BACKEND_TOPIC;
     c->receipt_topics = "up/#,reply/#";
     c->reply_topics = "reply/#";
+    c->topic_prefixes = "up/";
 }
 
 /* A third of the episodes keep every time that the file sets. */

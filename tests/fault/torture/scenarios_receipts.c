@@ -154,7 +154,8 @@ static void open_relay(struct torture *t, const struct variant *v)
     t->out->on_send = on_send;
     t->out->link.mqtt_version = v->mqtt_version;
     t->sim.port.deflate = deflate;
-    t->config.receipt_topic = v->receipt_topics == NULL ? NULL : "r";
+    t->config.receipt_topic =
+        v->receipt_topics == NULL ? POSTBAG_NO_RECEIPTS : "r";
     t->config.receipt_topics = v->receipt_topics;
     t->config.receipt_s = 1;
     t->config.max_attempts = 2;

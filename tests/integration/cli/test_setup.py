@@ -32,6 +32,7 @@ def options(text):
     """Returns the file's options, including the receipt options that are
     commented out."""
     parser = configparser.ConfigParser(interpolation=None)
+    text = text.replace("receipt_topic = none\n", "")
     parser.read_string(re.sub(r"(?m)^# (receipt_\w+ =)", r"\1", text))
     return {key: value for section in parser.values()
             for key, value in section.items()}
@@ -199,10 +200,12 @@ class File(SetupCase):
             self.assertEqual("receipt_topics = gw/gw1/#" in lines,
                              has_receipts)
             self.assertEqual("keep_s = 7d" in lines, is_remote)
+            self.assertEqual("topic_prefixes = gw/gw1/" in lines, is_remote)
 
     def test_setup_says_whether_receipts_are_on(self):
         out = self.setup("--name", "gw1")
-        self.assertNotRegex(self.text(), "(?m)^receipt")
+        self.assertEqual(re.findall("(?m)^receipt.*", self.text()),
+                         ["receipt_topic = none"])
         self.assertIn("safe only as far as the broker", out)
         self.ini = self.path("with.ini")
         out = self.setup("--name", "gw1", "--receipts")

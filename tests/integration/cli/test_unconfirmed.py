@@ -113,7 +113,8 @@ class Unconfirmed(RelayCase):
         self.assertEqual(relay.stop(), OK)
         before = self.sql(SCHEMA)
         self.assertEqual(self.deliver_three().stop(), OK)
-        result = self.once(self.config(self.port))
+        result = self.once(self.config(
+            self.port, more="[postbag]\nreceipt_topic = none\n"))
         self.assertEqual(result.returncode, OK)
         self.assertIn("3 unconfirmed messages", result.err)
         self.wait_for_status(delivered=6, replayed=3, held=0, receipts=0)

@@ -35,6 +35,7 @@ static const struct {
         "with keep_s or a similar option"},
     {"outbox_detach", CREATE_OUTBOX_DETACH,
         "with detach_after_s or detach_after_bytes"},
+    {"outbox_prefix_rule", CREATE_OUTBOX_PREFIX_RULE, "with topic_prefixes"},
     {"outbox_discard", CREATE_OUTBOX_DISCARD, "after dead discard --topic"},
     {"outbox_discarded", CREATE_OUTBOX_DISCARDED,
         "after a discard or a replay"},

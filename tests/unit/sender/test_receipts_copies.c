@@ -62,7 +62,7 @@ CASE(test_new_rows_arrive_after_restoring_a_backup_made_with_receipts_off)
     struct relay *r;
     sqlite3 *backup;
 
-    b->r.options.receipt_topic = NULL;
+    b->r.options.receipt_topic = POSTBAG_NO_RECEIPTS;
     r = bench_up(b);
     backup = back_up(b);
     relay_put(r, "old", 100);
@@ -75,7 +75,7 @@ CASE(test_held_row_that_reuses_a_seq_after_a_restore_needs_its_own_receipt)
     struct relay *r;
     sqlite3 *backup;
 
-    b->r.options.receipt_topic = NULL;
+    b->r.options.receipt_topic = POSTBAG_NO_RECEIPTS;
     r = bench_up(b);
     backup = back_up(b);
     relay_put(r, "old", 1);
@@ -83,7 +83,7 @@ CASE(test_held_row_that_reuses_a_seq_after_a_restore_needs_its_own_receipt)
     r = next_relay(b);
     restore(b, backup);
     relay_put(r, "new", 1);
-    r->options.receipt_topic = NULL;
+    r->options.receipt_topic = POSTBAG_NO_RECEIPTS;
     r->out->reason = 0x87;
     consumer.loses = "*";
     relay_run_ms(bench_up(b), 2000);

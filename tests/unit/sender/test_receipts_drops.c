@@ -94,7 +94,7 @@ CASE(test_turning_receipts_off_does_not_resend_a_replaced_value)
 
     put_value(*state, "elsewhere", "closed");
     put_other_rows(r);
-    next_relay(*state)->options.receipt_topic = NULL;
+    next_relay(*state)->options.receipt_topic = POSTBAG_NO_RECEIPTS;
     serve_s(bench_up(*state), 10);
     assert_string_equal(payloads_on("valve"), "");
     assert_string_equal(losses(*state), "coalesced|1|9");
@@ -106,7 +106,7 @@ CASE(test_newer_value_replaces_a_value_requeued_by_turning_receipts_off)
 
     lose_open(*state);
     r = next_relay(*state);
-    r->options.receipt_topic = NULL;
+    r->options.receipt_topic = POSTBAG_NO_RECEIPTS;
     r->out->refuse_topic = "valve";
     r->out->refuse_reason = 0x87;
     consumer.loses = "valve";

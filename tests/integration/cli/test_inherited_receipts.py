@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: MIT
+"""Which relay without the option receipt_topic continues the receipts."""
+import unittest
+
+from harness import OK, RelayCase
+
+
+class Inheritance(RelayCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.port = self.broker().port
+        self.put("gw/sale", "x", "--priority", "1")
+        relay = self.relay(
+            self.port, more="[postbag]\nreceipt_topic = gw/r\nkeep_s = 7d\n")
+        self.wait_for_status(delivered=1, unconfirmed=1)
+        self.assertEqual(relay.stop(), OK)
+
+    def test_plain_file_keeps_the_receipts_and_the_history(self) -> None:
+        self.put("gw/sale", "x", "--priority", "1")
+        self.relay(self.port)
+        self.wait_for_status(delivered=2, unconfirmed=2, receipts=1,
+                             replayed=0)
+        self.assertEqual(self.sql("SELECT keep_s FROM outbox_retention"),
+                         [(7 * 86400,)])
+
+    def assert_switches_off(self, option: str) -> None:
+        self.relay(self.port, more=f"[postbag]\n{option}\n")
+        self.wait_for_status(delivered=2, receipts=0)
+
+    def test_raw_envelope_inherits_nothing(self) -> None:
+        self.assert_switches_off("envelope = raw")
+
+    def test_profile_of_a_cloud_inherits_nothing(self) -> None:
+        self.assert_switches_off("profile = eventgrid")
+
+
+if __name__ == "__main__":
+    unittest.main()
