@@ -64,8 +64,7 @@ class Relay:
         if "receipt_topic" in settings:
             settings["receipt_topic"] += "/" + self.dest
             settings["receipt_s"] = options.RECEIPT_S
-        elif "receipt_inherit" not in settings and "`topic_prefixes`" in known:
-            # Older builds, which lack both, take "none" for a topic.
+        elif "receipt_inherit" not in settings and "`receipt_topic`" in known:
             settings["receipt_topic"] = "none"
         self._settings = settings
         write(self.ini, settings)

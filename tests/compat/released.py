@@ -52,9 +52,8 @@ def backend(version=LAST):
 def roll_back_file(path: Path) -> None:
     """Takes the step of "Rolling back" for a file from today's `setup`."""
     text = path.read_text("utf-8")
-    path.write_text(re.sub(
-        r"(?m)^(yield_to_narrower = 1|receipt_topic = none"
-        r"|topic_prefixes = .*)\n", "", text), "utf-8")
+    path.write_text(re.sub(r"(?m)^(yield_to_narrower|topic_prefixes) = .*\n",
+                           "", text), "utf-8")
 
 
 def only_in_proof(*classes):

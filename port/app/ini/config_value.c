@@ -146,8 +146,10 @@ struct config_value config_value_read(
     const char *extra = surplus(literal, plain, is_quoted);
     int is_word_none = o->is_text && !is_quoted && span_is(plain, "none");
     /* The word "none" unsets only an option that has no default.  For options such
-     * as `dest` or `run_dir`, it is an ordinary value. */
-    int is_none = is_word_none && o->standard[0] == '\0';
+     * as `dest` or `run_dir`, it is an ordinary value.  So it is for receipt_topic,
+     * which would inherit the last relay's value if it were unset. */
+    int is_none = is_word_none && o->standard[0] == '\0' &&
+                  strcmp(o->name, "receipt_topic") != 0;
 
     if (strcmp(o->name, "exec") == 0 && !is_none)
         return exec_value(rest);

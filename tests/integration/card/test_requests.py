@@ -72,6 +72,6 @@ class Short(Requests):
                  "--db", self.db_path, "--config", self.ini], text=True)
             text = self.ini.read_text("utf-8")
             self.ini.unlink()
-            for line in "[consumer postbag]", "keep_s = 7d", "receipt_topic":
+            for line in "[consumer postbag]", "keep_s = 7d", "receipt_topics":
                 self.assertEqual(f"\n{line}" in text, bool(flags), line)
             self.assertEqual("Flash writes" in out, bool(flags))

@@ -142,7 +142,7 @@ class Case(CliTest):
             self.assertEqual(bool(run.sent("/res/backend")),
                              "\n[consumer" in text)
             self.assertEqual(bool(run.sent("/ask")),
-                             "\nreceipt_topic " in text)
+                             "\nreceipt_topic = gw/" in text)
         self.assertEqual(bool(run.health), "\nhealth_topic" in text)
         return run
 

@@ -27,6 +27,9 @@ class Inheritance(RelayCase):
         self.relay(self.port, more=f"[postbag]\n{option}\n")
         self.wait_for_status(delivered=2, receipts=0)
 
+    def test_none_switches_receipts_off(self) -> None:
+        self.assert_switches_off("receipt_topic = none")
+
     def test_raw_envelope_inherits_nothing(self) -> None:
         self.assert_switches_off("envelope = raw")
 
