@@ -272,8 +272,8 @@ class Output(Case):
         self.ok("init")
         broker = self.broker()
         replies = self.subscriber(broker, topic="res/#")
-        self.relay(broker.uri(), reply_topics="res/#", sections=(
-            "[consumer valve]\nfilter = cmd/valve\nexec = env"))
+        self.relay(broker.uri(), reply_topics="res/#", receipt_topic="none",
+                   sections="[consumer valve]\nfilter = cmd/valve\nexec = env")
         rig.wait_for(lambda: len(replies.payloads()) >= 2, "two replies")
         return replies.payloads()[1].replace(self.db_path, "DB").splitlines()
 

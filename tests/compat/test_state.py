@@ -441,6 +441,7 @@ class State090(Case):
             "paced.db", "SELECT reply_id FROM inbox_dead_reply")
         replies = self.subscriber(self.mosquitto, topic="gw/res/2")
         self.relay(self.mosquitto.uri(), reply_dead=1, reply_topics="gw/res/#",
+                   receipt_topic="none",
                    sections="[consumer c]\nfilter = cmd/#"
                    ).wait_err("subscribed")
         self.publish(self.mosquitto, "cmd/big", 2000 * "x",

@@ -148,8 +148,8 @@ struct config_value config_value_read(
     /* The word "none" unsets only an option that has no default.  For options such
      * as `dest` or `run_dir`, it is an ordinary value.  So it is for receipt_topic,
      * which would inherit the last relay's value if it were unset. */
-    int is_none = is_word_none && o->standard[0] == '\0' &&
-                  strcmp(o->name, "receipt_topic") != 0;
+    int is_receipt_topic = strcmp(o->name, "receipt_topic") == 0;
+    int is_none = is_word_none && o->standard[0] == '\0' && !is_receipt_topic;
 
     if (strcmp(o->name, "exec") == 0 && !is_none)
         return exec_value(rest);
@@ -159,7 +159,7 @@ struct config_value config_value_read(
         (is_path(o) && (extra != NULL || is_none) && exists(literal)))
         return (struct config_value){
             .span = literal, .warning = literal_warning(o, literal, extra)};
-    if (is_word_none && is_path(o) && !is_none)
+    if (is_word_none && (is_path(o) || is_receipt_topic) && !is_none)
         plain.text = "none";
     if (is_none)
         plain.len = 0;

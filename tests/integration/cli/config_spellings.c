@@ -163,7 +163,9 @@ static void write_option(FILE *to, int i)
     if (is_required || (below(4) > 0 && strcmp(o->name, "health_topic") != 0))
         write_value(to, i);
     else if (o->is_text && o->standard[0] == '\0' &&
-             !is_among(o, NAMES LITERALS) && strcmp(o->name, "will_topic") != 0)
+             !is_among(o, NAMES LITERALS) &&
+             strcmp(o->name, "will_topic") != 0 &&
+             strcmp(o->name, "receipt_topic") != 0)
         (void)fputs(below(2) ? " none" : "None # so far", to);
 }
 

@@ -112,7 +112,8 @@ class Content(Case):
                          ["A-3"])
         self.assertLessEqual({"source", "sequence"}, dict(last).keys())
         self.assertEqual([list(dict(each)) for each in whole],
-                         [["id", "source", "postbagvia"], ["id", "postbagvia"]])
+                         [["id", "source", "postbagvia"],
+                          ["id", "postbagvia"]])
         self.wait_for_status(delivered=3, unconfirmed=1)
 
     def test_raw_envelope_adds_no_properties_to_a_forwarded_message(self):

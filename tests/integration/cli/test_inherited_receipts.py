@@ -28,7 +28,7 @@ class Inheritance(RelayCase):
         self.wait_for_status(delivered=2, receipts=0)
 
     def test_none_switches_receipts_off(self) -> None:
-        self.assert_switches_off("receipt_topic = none")
+        self.assert_switches_off("receipt_topic = None  # as before")
 
     def test_raw_envelope_inherits_nothing(self) -> None:
         self.assert_switches_off("envelope = raw")

@@ -94,7 +94,7 @@ class Copying(Unconfirmed):
         self.assert_sent_again(self.RECEIPTS + "gw/other\n")
 
     def test_messages_are_resent_when_receipts_are_switched_off(self):
-        self.assert_sent_again("")
+        self.assert_sent_again("[postbag]\nreceipt_topic = none\n")
 
     @LONG
     def test_unconfirmed_backlog_does_not_block_other_messages(self):
