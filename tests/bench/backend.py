@@ -213,8 +213,10 @@ class Bare(Subscriber):
 
 class Package(Subscriber):
     mode = ("--shared",)
+    package = ROOT / "port/backend"
 
     def prepare(self):
+        rig.init_backend(self.server.url(), sys.executable, self.package)
         return ("-m", "postbag_backend", "run", self.broker.uri(), "--db",
                 self.server.url(), *self.mode)
 
@@ -285,6 +287,7 @@ class Released:
 
     def prepare(self):
         git_history.extract(git_history.LAST, self.folder, "port/backend")
+        self.package = self.folder
         return super().prepare()
 
 

@@ -56,6 +56,7 @@ def burst(stack: contextlib.ExitStack, database: str, package: Path,
     stack.callback(broker.end)
     place = (f"{work}/fleet.db" if database == "SQLite"
              else services.Postgresql(stack).url())
+    rig.init_backend(place, sys.executable, package)
     start("worker", [sys.executable, "-Bm", "postbag_backend", "run",
                      broker.uri(), "--db", place], package)
     Path(work, "gw.ini").write_text(RELAY.format(uri=broker.uri()))

@@ -137,6 +137,7 @@ def start_server(lab):
     broker = Broker(home)
     lab.callback(broker.clean_up)
     url = f"mqtt://127.0.0.1:{broker.port}"
+    rig.init_backend(f"{home}/backend.db")
     worker = rig.Process(
         home, "worker",
         ["/usr/bin/python3", "-B", "-m", "postbag_backend", "run", url],

@@ -156,6 +156,7 @@ class Worker(Backend):
 
     def __init__(self, folder, python, port):
         path = os.path.join(folder, "backend.db")
+        rig.init_backend(path, python, PACKAGE)
         super().__init__(folder, port, [
             python, "-B", "-m", "postbag_backend", "run",
             f"mqtt://127.0.0.1:{port}", "--name", CLIENT_ID, "--db", path,

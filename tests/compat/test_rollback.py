@@ -868,6 +868,9 @@ class BackEnd(Case):
             self.backend, "SELECT payload FROM postbag_message")]
 
     def start_worker(self, source, turn):
+        if not os.path.exists(self.backend):
+            rig.init_backend(self.backend, test_receipts.PYTHON,
+                             source / "port/backend")
         worker = self.keep(rig.Process(self.folder, f"worker{turn}", [
             test_receipts.PYTHON, "-B", "-m", "postbag_backend", "run",
             self.mosquitto.uri("mqtt"), "--db", self.backend],

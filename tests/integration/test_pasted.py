@@ -111,6 +111,7 @@ class WithBackEnd(Case):
     def setUp(self):
         super().setUp()
         self.server = self.broker()
+        rig.init_backend(f"{self.folder}/backend.db", sys.executable)
         self.start("backend", *BACKEND, "run",
                    f"mqtt://127.0.0.1:{self.server.port}")
         self.server.wait_err("Sending SUBACK")
@@ -240,6 +241,7 @@ class Handlers(WithBackEnd):
 
     def test_back_end_suggests_mqtt_311_if_the_broker_lacks_mqtt_5(self):
         mock = self.keep(rig.FakeBroker(self.folder, "v3only=1"))
+        rig.init_backend(f"{self.folder}/second.db", sys.executable)
         worker = self.start("second", *BACKEND, "run", "--db", "second.db",
                             f"mqtt://127.0.0.1:{mock.port}")
         self.addCleanup(worker.popen.stdin.close)

@@ -109,6 +109,7 @@ class Scenario:
 
     def start_backend(self):
         path = f"{self.folder}/backend.db"
+        rig.init_backend(path, PYTHON)
         backend = self.keep(rig.Process(
             self.folder, "backend",
             [PYTHON, "-m", "postbag_backend", "run", self.url, "--db", path,

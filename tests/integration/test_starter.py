@@ -83,6 +83,7 @@ class Running(Copy):
 
     def check_with_the_back_end(self, version):
         broker = self.broker()
+        self.call("init")
         self.start("backend", *BACKEND, "run",
                    broker.uri("mqtt")).wait_err("subscribed")
         self.server = rig.Database(os.path.join(self.folder, "backend.db"))

@@ -40,6 +40,7 @@ class Case(product.Case):
     def setUp(self) -> None:
         super().setUp()
         broker = self.broker()
+        rig.init_backend(f"{self.folder}/backend.db", BACKEND[0])
         self.keep(rig.Process(
             self.folder, "backend", [*BACKEND, "run", broker.uri("mqtt")],
             PYTHONPATH, cwd=self.folder)).wait_err("subscribed")

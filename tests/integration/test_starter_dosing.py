@@ -32,6 +32,7 @@ class Case(product.Case):
 
     def connect(self, program=None):
         broker = self.broker()
+        rig.init_backend(f"{self.folder}/backend.db", BACKEND[0])
         self.server = rig.Database(f"{self.folder}/backend.db")
         self.addCleanup(self.server.connection.close)
         self.server.connection.executescript(

@@ -162,6 +162,14 @@ def cpu_s(pid):
     return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
 
 
+def init_backend(place, python="/usr/bin/python3",
+                 package=f"{HERE}/../../port/backend"):
+    """Creates the back end's database, without which no worker starts."""
+    subprocess.run([python, "-B", "-m", "postbag_backend", "init", "--db",
+                    place], env={**os.environ, "PYTHONPATH": str(package)},
+                   check=True)
+
+
 def die_with_parent(number=signal.SIGKILL):
     ctypes.CDLL(None).prctl(1, number)
 

@@ -129,6 +129,14 @@ class Client:
                     take(wire.Reader(body).publish(first)[3])
 
 
+def init_backend(package):
+    subprocess.run(
+        ["env", f"PYTHONPATH={package}", sys.executable]
+        + "-B -m postbag_backend init".split(),
+        check=True,
+    )
+
+
 class End:
     process = None
 
@@ -194,6 +202,7 @@ class BackEnd(End):
     """A worker of postbag-backend beside the server's broker."""
 
     def __init__(self, link):
+        init_backend(DIST.parent / "backend")
         self.run(
             link.server,
             "backend.log",

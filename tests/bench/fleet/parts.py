@@ -189,10 +189,9 @@ class Server:
                     "PYTHONPATH": ":".join([str(package), *sys.path])}
         self.handler = ["--handler=fleet_handler:handle",
                         "--handler-timeout=10m"] if rate else []
-        if not rate:
-            subprocess.run(
-                [sys.executable, "-B", "-m", "postbag_backend", "init", "--db",
-                 self.url], env=os.environ | self.env, check=True)
+        subprocess.run(
+            [sys.executable, "-B", "-m", "postbag_backend", "init", "--db",
+             self.url], env=os.environ | self.env, check=True)
         self.db.execute(HANDLED if rate else STORED)
 
     def add_worker(self):

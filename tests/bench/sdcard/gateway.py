@@ -56,6 +56,7 @@ class Gateway(contextlib.ExitStack):
         memory = self.enter_context(
             tempfile.TemporaryDirectory(dir="/dev/shm"))
         self.backend_db = f"{memory}/backend.db"
+        rig.init_backend(self.backend_db, sys.executable)
         self.own(rig.Process(
             self.folder, "backend",
             [sys.executable, "-B", "-m", "postbag_backend", "run", url, "--db",

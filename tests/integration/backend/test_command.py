@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests the program postbag-backend, with mosquitto and real gateways."""
+import argparse
 import contextlib
 import http.client
 import json
@@ -14,6 +15,9 @@ from pathlib import Path
 
 import backend
 import rig
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.model import Error
+from postbag_backend.store import schema
 
 PROGRAM = (sys.executable, "-m", "postbag_backend")
 GATEWAY = """\
@@ -64,6 +68,23 @@ sys.exit(main())
 """
 
 
+def create_if_new(words):
+    """Does what `init` does, but saves a process. It leaves an older release's
+    tables to the worker, and also a database that it cannot reach."""
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument(
+        "--db", default=os.environ.get("POSTBAG_BACKEND_DB", "backend.db"))
+    place = parser.parse_known_args(words)[0].db
+    if "://" not in place and os.path.exists(place + "-seal"):
+        return
+    with contextlib.suppress(Error), \
+            contextlib.closing(open_database(place, True)) as db:
+        with db.transaction(write=False):
+            is_new = not db.has_table("postbag_version")
+        if is_new:
+            schema.create(db)
+
+
 class Case(rig.Case):
     def setUp(self):
         super().setUp()
@@ -80,6 +101,10 @@ class Case(rig.Case):
         return done.stderr if code else done.stdout
 
     def start(self, *words, until="subscribed", program=PROGRAM):
+        """Before a worker or pusher starts, this creates a missing database.
+        An earlier release creates its own."""
+        if words[0] in ("run", "push") and program[0] == sys.executable:
+            create_if_new(words)
         self.starts += 1
         process = self.keep(rig.Process(self.folder, f"backend{self.starts}",
                                         [*program, *words]))
@@ -112,6 +137,7 @@ class Case(rig.Case):
 class Short(Case):
     def test_only_new_files_get_the_mode_0640_less_the_umask(self):
         def assert_modes(name, mode):
+            self.call("init", "--db", name)
             worker = self.start("run", broker.uri(), "--db", name)
             self.assertEqual(
                 {each.name: each.stat().st_mode & 0o777

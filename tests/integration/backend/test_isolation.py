@@ -57,6 +57,7 @@ class Run:
         self.case, self.kind, self.options = case, kind, options
         self.place, self.db = case.new_database(kind)
         self.ends, self.delay_s = 0, None
+        case.call("init", "--db", self.place)
         self.start()
 
     def start(self):

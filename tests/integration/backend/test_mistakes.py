@@ -1,22 +1,29 @@
 # SPDX-License-Identifier: MIT
 """Tests the back end with a new user's typical mistakes, and with examples
 pasted from the manual."""
+import contextlib
 import json
+import os
 import re
 import shutil
 import subprocess
 from pathlib import Path
+from unittest import mock
 
 import backend
 import pages
 import rig
 import workers
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.model import Error
+from postbag_backend.store import schema
 from test_command import PROGRAM
 
 STORE = "--handler=app:store"
 REFUSAL = "--observe needs its own database"
 RULES = backend.ROOT / "port/dist/prometheus/postbag-backend.rules.yml"
 ORM_REMEDY = "use --transaction"
+READ_ONLY = "POSTBAG_BACKEND_READ_ONLY_ORM"
 LATE_ORM = """
 import app, contextlib, psycopg
 def store(db, message):
@@ -41,13 +48,36 @@ class Case(workers.Case):
 
 
 class Short(Case):
-    def test_worker_warns_only_when_it_creates_the_database(self):
-        first = self.worker("--alone")
-        self.assertEqual(first.end(), 0)
-        name = re.search("using (.*)", first.err())[1]
-        self.assertIn(f"WARNING: created a new database at {name};",
-                      first.err())
-        self.assertNotIn("new database", self.worker("--alone").err())
+    def refusals(self, place):
+        """Returns the errors of the subcommands that may change tables."""
+        return [self.call(*words, "--db", place, code=1) for words in (
+            ["run", self.mosquitto.uri()], ["recover"], ["status"],
+            ["push", f"http://127.0.0.1:{self.mosquitto.port}"])]
+
+    def test_only_init_creates_a_file(self):
+        for said in self.refusals("backend.db"):
+            self.assertIn(f"{Path.cwd()}/backend.db does not exist", said)
+            self.assertRegex(said, "check --db.* init")
+        self.assertEqual(list(Path().glob("backend.db*")), [])
+
+    def test_only_init_creates_tables(self):
+        Path("empty.db").touch()
+        for place, name in (("empty.db", f"{Path.cwd()}/empty.db"),
+                            (self.url + "&password=tulip", "dbname=postgres")):
+            for said in self.refusals(place):
+                self.assertRegex(said, f"{re.escape(name)} has no tables.*"
+                                 "check --db.* init")
+                self.assertNotIn("tulip", said)
+        self.assertNotIn("postbag", self.mosquitto.err())
+
+    def test_database_that_has_vanished_is_not_created_again(self):
+        self.call("init", "--db", "./a?b%20#.db")
+        with contextlib.closing(open_database("./a?b%20#.db", False)) as db:
+            schema.upgrade(db)
+            db.close()  # as after any error
+            Path("a?b%20#.db").unlink()
+            self.assertRaises(Error, schema.upgrade, db)
+        self.assertFalse(Path("a?b%20#.db").exists())
 
     def test_observe_mode_refuses_a_database_that_a_real_worker_has_used(self):
         self.assertEqual(self.worker(STORE, "--alone").end(), 0)
@@ -82,22 +112,38 @@ class Short(Case):
         self.wait_count("postbag_id", 2)
         self.assertEqual(self.count("postbag_dead"), 0)
 
-    def test_worker_warns_once_of_an_orm_without_a_transaction(self):
+    def write_orm_handlers(self):
         """An empty module is the mock of the ORM."""
         Path("sqlalchemy.py").touch()
         Path("early.py").write_text("import sqlalchemy\nfrom app import store")
         Path("late.py").write_text(LATE_ORM)
         Path("url").write_text(self.url)
-        for done, (words, at_start, in_all) in enumerate((
-                ([STORE], 0, 0), (["--handler=early:store"], 1, 1),
-                (["--handler=late:store"], 0, 1),
-                (["--handler=late:store", "--transaction=late:begin"], 0, 0))):
-            worker = self.worker(*words, "--alone")
-            self.assertEqual(worker.err().count(ORM_REMEDY), at_start)
+
+    def test_worker_refuses_an_orm_without_a_transaction(self):
+        self.write_orm_handlers()
+        self.call("init")
+        run = "run", self.mosquitto.uri(), "--handler=early:store"
+        for value in "", "no":
+            with mock.patch.dict(os.environ, {READ_ONLY: value}):
+                self.assertRegex(self.call(*run, code=1),
+                                 f"sqlalchemy.*{ORM_REMEDY}.*{READ_ONLY}=1")
+        with mock.patch.dict(os.environ, {READ_ONLY: "maybe"}):
+            self.assertIn(READ_ONLY, self.call(*run, code=2))
+
+    def test_worker_warns_once_of_an_orm_that_a_call_imports(self):
+        self.write_orm_handlers()
+        for done, (words, read_only, warnings) in enumerate((
+                ([STORE], "", 0), (["--handler=early:store"], "1", 0),
+                (["--handler=late:store"], "", 1),
+                (["--handler=early:store", "--transaction=late:begin"], "", 0)
+        )):
+            with mock.patch.dict(os.environ, {READ_ONLY: read_only}):
+                worker = self.worker(*words, "--alone")
+            self.assertNotRegex(worker.err(), "ORM")
             self.feed("x", "x")
             self.wait_count("effect", 2 * done + 2)
             self.assertEqual(worker.end(), 0)
-            self.assertEqual(worker.err().count(ORM_REMEDY), in_all)
+            self.assertEqual(worker.err().count(ORM_REMEDY), warnings)
 
 
 class Long(Case):

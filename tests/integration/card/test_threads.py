@@ -79,6 +79,7 @@ class Threads(CardCase):
     def start_backend(self):
         python = backend.python_with_paho()
         self.assertTrue(python, "python3-paho-mqtt is not installed")
+        rig.init_backend(f"{self.folder}/backend.db", python)
         self.keep(rig.Process(
             self.folder, "backend",
             [python, "-B", "-m", "postbag_backend", "run",

@@ -59,6 +59,7 @@ class EndToEnd(RelayCase):
         rig.wait_for(lambda: rig.listens(self.tls_port), "the TLS port")
 
     def start_back_end(self):
+        rig.init_backend(self.path("backend.db"), PYTHON)
         back_end = rig.Process(
             self.folder, "backend",
             [PYTHON, "-B", "-m", "postbag_backend", "run", "--db",

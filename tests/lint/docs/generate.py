@@ -136,7 +136,7 @@ def gateway_metrics(postbag, path):
 
 
 def backend_metrics(path):
-    with contextlib.closing(sqlite.Sqlite(path)) as db:
+    with contextlib.closing(sqlite.Sqlite(path, create=True)) as db:
         schema.create(db)
         serve = site.WorkerSite(db, 1, "default", counters.Counters(),
                                 lambda: True)

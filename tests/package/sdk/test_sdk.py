@@ -61,6 +61,7 @@ class Starter(Case):
             f"listener {port} 127.0.0.1", f"certfile {self.folder}/pem",
             f"keyfile {self.folder}/key", f"cafile {self.folder}/pem",
             "require_certificate true"))
+        rig.init_backend(f"{self.folder}/backend.db", sys.executable)
         self.start("backend", f"{BACKEND} run {broker.uri('mqtt')}"
                    ).wait_err("subscribed")
         self.shell(

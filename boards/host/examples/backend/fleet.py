@@ -90,6 +90,11 @@ class Fleet:
                                  "broker.conf", ready=" running")
 
     def start_worker(self) -> None:
+        """Creates the back end's tables before the first worker."""
+        if not self.workers:
+            subprocess.run([self.python, "-B", "-m", "postbag_backend", "init",
+                            "--db", self.database.url()], cwd=PACKAGE,
+                           check=True)
         self.workers.append(self.start(
             f"worker{len(self.workers) + 1}", self.python, "-B", "-m",
             "postbag_backend", "run", f"mqtt://127.0.0.1:{self.port}",

@@ -7,6 +7,8 @@ from argparse import Action, ArgumentParser, ArgumentTypeError
 from collections.abc import Iterable, Iterator
 
 PREFIX = "POSTBAG_BACKEND_"
+# This has no flag, so that a worker of 0.12.0 starts with the same options.
+READ_ONLY_ORM = PREFIX + "READ_ONLY_ORM"
 SWITCH = {"1": True, "true": True, "yes": True,
           "0": False, "false": False, "no": False}
 # Kubernetes sets these for each service whose name begins with our own.
@@ -28,12 +30,18 @@ def set_defaults(parser: ArgumentParser) -> None:
         if value is not None:
             parser.set_defaults(**{action.dest: value})
         action.required = False
+    switch = (os.environ.get(READ_ONLY_ORM) or "0").lower()
+    try:
+        _check_choice(switch, SWITCH)
+    except ArgumentTypeError as error:
+        parser.error(f"{READ_ONLY_ORM}: {error}")
+    parser.set_defaults(read_only_orm=SWITCH[switch])
 
 
 def unknown(parser: ArgumentParser) -> Iterator[str]:
     """A warning for each variable that has the prefix, but no option. It is
     no error, because a script may have variables of its own."""
-    known = list(_actions(parser))
+    known = [*_actions(parser), READ_ONLY_ORM.removeprefix(PREFIX)]
     for name, text in sorted(os.environ.items()):
         ending = name.removeprefix(PREFIX)
         if (name.startswith(PREFIX) and ending not in known
