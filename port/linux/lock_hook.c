@@ -80,6 +80,19 @@ static int set_lock(int fd, int command, struct twin *t, struct flock *lock)
     return result;
 }
 
+/* Returns the errno with which a request for a write lock must fail, or 0. */
+static int refusal(int fd, const struct twin *t, const struct flock *lock)
+{
+    /* A twin would grant what the kernel denies to a read-only descriptor. */
+    if (!t->is_shm && (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY)
+        return EBADF;
+    /* A checkpoint, or the last close with its lock on the database, would discard the
+     * frames that a stale index lacks. */
+    int may_discard =
+        !t->is_shm || (lock->l_start == SHM_CHECKPOINTER && lock->l_len == 1);
+    return may_discard && postbag__twins_has_stale_index(t->claim) ? EAGAIN : 0;
+}
+
 /* Like the C library, this takes any third argument as a pointer. */
 static int on_fcntl(int fd, int command, ...)
 {
@@ -92,8 +105,18 @@ static int on_fcntl(int fd, int command, ...)
         return atomic_load(&fcntl_next)(fd, command, argument);
     struct flock *lock = argument;
     struct twin *t = postbag__twins_find(fd);
-    if (t != NULL && command != F_GETLK)
-        return set_lock(fd, command, t, lock);
+    /* In a forked child, SQLite believes that it has the parent's two lasting locks. */
+    if (t != NULL && t->is_shm && t->claim->is_inherited &&
+        atomic_exchange(&t->claim->is_inherited, 0))
+        (void)postbag__linux_move_locks(t->claim->path);
+    if (t != NULL && command != F_GETLK) {
+        int cause = lock->l_type == F_WRLCK ? refusal(fd, t, lock) : 0;
+
+        if (cause == 0)
+            return set_lock(fd, command, t, lock);
+        errno = cause;
+        return -1;
+    }
     if (t == NULL || !t->claim->uses_twins)
         return atomic_load(&fcntl_next)(fd, command, lock);
     lock->l_pid = 0;

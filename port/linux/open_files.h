@@ -13,6 +13,7 @@ enum {
     SHARED_FIRST = PENDING_BYTE + 2,
     SHARED_BYTES = 510,
     SHM_WRITER = 120,
+    SHM_CHECKPOINTER = 121,
     SHM_IN_USE = 128
 };
 

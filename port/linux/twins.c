@@ -262,6 +262,24 @@ int postbag__twins_hand_over(
 
 /* ---- closing ---- */
 
+int postbag__twins_has_stale_index(const struct claim *c)
+{
+    int deleted = 0;
+    int present = 0;
+
+    enter();
+    for (const struct twin *t = twins; t != NULL; t = t->next)
+        if (t->claim == c && t->is_shm && users(t) > 0) {
+            long links = postbag__linux_links(&t->file);
+
+            deleted |= links == 0;
+            present |= links > 0;
+        }
+    leave();
+    return deleted && !present &&
+           postbag__linux_open_files(c->path).wal.fd >= 0;
+}
+
 /* The descriptor for which a database's twin has taken over a lock may have no entry.
  * Its connection has the -shm file open. */
 static int is_needed(const struct twin *t)
@@ -397,6 +415,7 @@ static void forget_in_child(void)
     }
     for (struct claim *c = claims; c != NULL; c = c->next) {
         c->uses_twins = 0;
+        c->is_inherited = 1;
         c->has_second_copy = 0;
     }
     twins = NULL;

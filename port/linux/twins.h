@@ -24,7 +24,8 @@ struct claim {
     /* Set while SQLite's locks go to the twins.  Until then, it may have POSIX locks
      * from before the claim, with which a twin's locks would conflict. */
     atomic_int uses_twins;
-    atomic_int is_single; /* it was claimed for the VFS unix-excl */
+    atomic_int is_single;    /* it was claimed for the VFS unix-excl */
+    atomic_int is_inherited; /* by a forked child, which has yet to use it */
     int has_second_copy;
     char path[]; /* the real path */
 };
@@ -53,6 +54,10 @@ struct claim *postbag__twins_claim(const char *real);
 /* Returns the twin for a descriptor of SQLite, valid until SQLite closes that.
  * Returns NULL if the file is not claimed, or if no twin can be opened. */
 struct twin *postbag__twins_find(int fd);
+
+/* Returns 1 if SQLite uses a deleted -shm file with a -wal file that is still there.
+ * Other processes may then have added frames that its index lacks. */
+int postbag__twins_has_stale_index(const struct claim *c);
 
 /* If the database at `real` is claimed and does not use its twins yet, calls `move`
  * and returns its result.  Otherwise returns 0.  The caller must have a connection

@@ -12,6 +12,7 @@
 
 #include "fake_transport.h"
 #include "postbag/admin.h"
+#include "postbag/inbox.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
 #include "second_copy.h"
@@ -501,6 +502,83 @@ CASE(test_threads_open_and_close_connections_at_once)
     assert_closes_cleanly(count);
 }
 
+CASE(test_read_only_connection_that_closes_last_keeps_the_wal)
+{
+    sqlite3 *reader;
+
+    open_fresh();
+    assert_ok(sqlite3_open_v2(t.path, &reader, SQLITE_OPEN_READONLY, NULL));
+    assert_int_equal(sql_get(reader, "SELECT count(*) FROM outbox"), 0);
+    close_all();
+    assert_ok(sqlite3_close(reader));
+    assert_true(has_wal());
+}
+
+/* ---- a deleted -shm file ---- */
+
+/* Commits one message, deletes the -shm file, and lets another process commit one. */
+static void commit_around_deletion(void (*open_all)(void))
+{
+    int turn[2];
+    char byte;
+
+    assert_ok(pipe(turn));
+    pid_t other = fork();
+    if (other == 0) {
+        assert_ok(close(turn[1]));
+        assert_int_equal(read(turn[0], &byte, 1), 1);
+        open_fresh();
+        _exit(commit_on(w));
+    }
+    open_all();
+    assert_ok(commit_on(w));
+    assert_ok(unlink(path_with("-shm")));
+    assert_int_equal(write(turn[1], "", 1), 1);
+    assert_ok(status_of(other));
+}
+
+static void assert_messages(int count)
+{
+    open_fresh();
+    assert_int_equal(sql_get(t.app, "SELECT count(*) FROM outbox"), count);
+}
+
+CASE(test_close_of_a_writer_keeps_the_commits_of_others)
+{
+    commit_around_deletion(open_used);
+    close_all();
+    assert_messages(2);
+}
+
+CASE(test_close_without_the_hook_keeps_the_commits_of_others)
+{
+    sqlite3_vfs_find("unix")->xSetSystemCall = NULL;
+    commit_around_deletion(open_used);
+    close_all();
+    assert_messages(2);
+}
+
+CASE(test_plain_connection_keeps_the_commits_of_others)
+{
+    commit_around_deletion(open_fresh);
+    sqlite3 *plain = tempdb_connect(&t);
+    close_all();
+    assert_int_equal(sqlite3_wal_checkpoint_v2(
+                         plain, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL),
+        SQLITE_BUSY);
+    assert_ok(sqlite3_close(plain));
+    assert_messages(2);
+}
+
+CASE(test_close_saves_the_commits_of_a_deleted_wal)
+{
+    open_fresh();
+    assert_ok(commit_on(w));
+    assert_ok(unlink(path_with("-shm")) || unlink(path_with("-wal")));
+    close_all();
+    assert_messages(1);
+}
+
 /* ---- fork ---- */
 
 CASE(test_child_keeps_no_lock_of_a_parent_that_was_killed)
@@ -523,6 +601,163 @@ CASE(test_child_keeps_no_lock_of_a_parent_that_was_killed)
     (void)status_of(parent);
     assert_int_equal(lock_on("-shm", WRITER), UNLOCKED);
     assert_ok(vacuum());
+}
+
+static int idle_alive[2];
+static int idle_ready[2];
+
+static void fork_idle_child(void)
+{
+    char byte;
+
+    if (fork() == 0)
+        _exit(close(idle_ready[1]) || read(idle_alive[0], &byte, 1) != 0);
+}
+
+/* Runs `start` in a process that is then killed.  Returns once the children that it
+ * has left with fork_idle_child are running. */
+static void kill_after(void (*start)(void))
+{
+    char byte;
+
+    assert_ok(pipe(idle_alive) || pipe(idle_ready));
+    pid_t parent = fork();
+    if (parent == 0) {
+        assert_ok(close(idle_alive[1]));
+        start();
+        (void)raise(SIGKILL);
+    }
+    assert_ok(close(idle_ready[1]));
+    assert_int_equal(read(idle_ready[0], &byte, 1), 0);
+    assert_int_equal(WTERMSIG(status_of(parent)), SIGKILL);
+}
+
+static enum postbag_outcome run_nothing(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *writer)
+{
+    (void)ctx, (void)cmd, (void)writer;
+    return POSTBAG_DONE;
+}
+
+static void wait_for_lock_on(const char *suffix)
+{
+    for (int ms = 0;
+         access(path_with(suffix), F_OK) != 0 || lock_on(suffix, 0) == UNLOCKED;
+         ms++) {
+        assert_true(ms < 20000);
+        (void)usleep(1000);
+    }
+}
+
+static void start_firmware(void)
+{
+    const struct postbag_action action = {
+        .struct_size = sizeof(action), .run = run_nothing};
+    const struct postbag_config c = {.struct_size = sizeof(c),
+        .db_path = t.path,
+        .port = port,
+        .run_dir = "none",
+        .transport = &fake_transport_new()->base,
+        .inbound = &fake_transport_new()->base};
+    struct postbag *engine;
+
+    assert_ok(postbag_open(&engine, &c, NULL));
+    assert_ok(postbag_on(engine, "commands", "cmd/#", run_nothing, NULL));
+    assert_ok(postbag_on_action(engine, "dose", &action));
+    assert_ok(postbag_start(engine));
+    wait_for_lock_on("-relay-main");
+    wait_for_lock_on("-housekeeper");
+    assert_int_not_equal(lock_on("-actions", SHARED_FIRST), UNLOCKED);
+    fork_idle_child();
+}
+
+CASE(test_child_keeps_no_lock_file_of_killed_firmware)
+{
+    kill_after(start_firmware);
+    assert_int_equal(lock_on("-relay-main", 0), UNLOCKED);
+    assert_int_equal(lock_on("-housekeeper", 0), UNLOCKED);
+    assert_int_equal(lock_on("-actions", SHARED_FIRST), UNLOCKED);
+}
+
+enum { RACED_LOCKS = 400 };
+
+static void *lock_many(void *is_done)
+{
+    for (int i = 0; i < RACED_LOCKS; i++) {
+        struct postbag_lock *l;
+        char path[200];
+
+        (void)snprintf(path, sizeof(path), "%s-%d", t.path, i);
+        assert_ok(port->lock_file(port->ctx, path, &l));
+    }
+    *(atomic_int *)is_done = 1;
+    return NULL;
+}
+
+static void fork_beside_locking(void)
+{
+    atomic_int is_done = 0;
+    pthread_t thread;
+
+    assert_ok(pthread_create(&thread, NULL, lock_many, &is_done));
+    for (int i = 0; i < 50 && !is_done; i++)
+        fork_idle_child();
+    assert_ok(pthread_join(thread, NULL));
+}
+
+CASE(test_child_keeps_no_lock_that_another_thread_was_taking)
+{
+    kill_after(fork_beside_locking);
+    (void)lock_many(&(atomic_int){0});
+}
+
+CASE(test_child_keeps_a_file_that_has_got_the_number_of_a_lock)
+{
+    struct postbag_lock *l;
+    int fd = open("/dev/null", O_RDONLY);
+
+    assert_ok(close(fd));
+    assert_ok(port->lock_file(port->ctx, path_with("-lock"), &l));
+    assert_int_equal(dup2(STDERR_FILENO, fd), fd);
+    pid_t child = fork();
+    if (child == 0)
+        _exit(fcntl(fd, F_GETFD) < 0);
+    assert_ok(status_of(child));
+}
+
+CASE(test_child_that_frees_an_inherited_lock_leaves_it_to_its_parent)
+{
+    struct postbag_lock *l;
+
+    assert_ok(port->lock_file(port->ctx, path_with("-lock"), &l));
+    pid_t child = fork();
+    if (child == 0) {
+        port->unlock_file(port->ctx, l);
+        _exit(0);
+    }
+    assert_ok(status_of(child));
+    assert_int_equal(lock_on("-lock", 0), OFD_LOCK);
+}
+
+CASE(test_child_with_its_own_connection_marks_the_database_as_in_use)
+{
+    int turn[2];
+    char byte;
+
+    open_fresh();
+    assert_ok(pipe(turn));
+    pid_t child = fork();
+    if (child == 0) {
+        sql_run(tempdb_connect(&t), "INSERT INTO state VALUES (1)");
+        assert_int_equal(write(turn[1], "", 1), 1);
+        assert_ok(prctl(PR_SET_PDEATHSIG, SIGKILL));
+        (void)pause();
+    }
+    assert_int_equal(read(turn[0], &byte, 1), 1);
+    close_all();
+    int has_kept_wal = has_wal();
+    assert_ok(kill(child, SIGKILL));
+    assert_true(has_kept_wal);
 }
 
 CASE(test_programs_that_start_in_a_transaction_leave_its_lock)

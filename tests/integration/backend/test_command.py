@@ -102,8 +102,8 @@ class Case(rig.Case):
 
     def start(self, *words, until="subscribed", program=PROGRAM):
         """Before a worker or pusher starts, this creates a missing database.
-        An earlier release creates its own."""
-        if words[0] in ("run", "push") and program[0] == sys.executable:
+        An earlier release, which starts through `env`, creates its own."""
+        if words[0] in ("run", "push") and program[0] != "env":
             create_if_new(words)
         self.starts += 1
         process = self.keep(rig.Process(self.folder, f"backend{self.starts}",
@@ -492,13 +492,14 @@ class Long(Case):
         Path("long").write_text("x" * 65536)
         Path("lines").write_text("one\ntwo\n")
         Path("empty").write_text("")
+        self.call("init")
         login = "run", url, "--username=u", "--password-file"
         for cause, *words in (
                 ("one line", *login, "lines"), ("one line", *login, "empty"),
                 ("save it as UTF-8", *login, "wide"),
                 ("save it as UTF-8", *login, "bare"),
                 ("65535 bytes", *login, "long"),
-                ("backend.db does not exist", "status"),
+                ("other.db does not exist", "status", "--db=other.db"),
                 ("need --handler", "run", url, "--consumer=a", "--observe"),
                 ("not a database", "run", url, "--db=app.py"),
                 ("need a URL with mqtts", "run", url, "--ca-file=ca.pem"),

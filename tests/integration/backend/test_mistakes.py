@@ -68,7 +68,7 @@ class Short(Case):
                 self.assertRegex(said, f"{re.escape(name)} has no tables.*"
                                  "check --db.* init")
                 self.assertNotIn("tulip", said)
-        self.assertNotIn("postbag", self.mosquitto.err())
+        self.assertNotIn("New client", self.mosquitto.err())
 
     def test_database_that_has_vanished_is_not_created_again(self):
         self.call("init", "--db", "./a?b%20#.db")
@@ -78,6 +78,20 @@ class Short(Case):
             Path("a?b%20#.db").unlink()
             self.assertRaises(Error, schema.upgrade, db)
         self.assertFalse(Path("a?b%20#.db").exists())
+
+    def test_close_after_the_shm_file_was_deleted_keeps_all_commits(self):
+        for place, endings, count in (("a.db", ["-shm"], 2),
+                                      ("b.db", ["-shm", "-wal"], 1)):
+            self.call("init", "--db", place)
+            with contextlib.closing(open_database(place, False)) as db:
+                db.run("CREATE TABLE sale AS SELECT 1")
+                for ending in endings:
+                    os.remove(place + ending)
+                if count == 2:
+                    subprocess.run(["sqlite3", place,
+                                    "INSERT INTO sale VALUES (2)"], check=True)
+            with contextlib.closing(open_database(place, False)) as db:
+                self.assertEqual(len(db.run("SELECT * FROM sale")), count)
 
     def test_observe_mode_refuses_a_database_that_a_real_worker_has_used(self):
         self.assertEqual(self.worker(STORE, "--alone").end(), 0)

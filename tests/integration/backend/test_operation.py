@@ -144,6 +144,7 @@ class Short(Case):
             with mock.patch.dict(os.environ, {name: value}):
                 self.assertIn(f"error: {name}", self.call(
                     "run", self.mosquitto.uri(), code=2))
+        self.call("init")
         self.assertIn("cannot listen", self.call(
             "run", self.mosquitto.uri(), f"--listen={self.mosquitto.port}",
             code=1))
@@ -188,6 +189,7 @@ class Short(Case):
                     program=[sys.executable]), f"{level.upper()}\n")
 
     def test_systemd_unit_restarts_slowly_and_never_gives_up(self):
+        self.call("init")
         for wrong in ["htp://x"], [self.mosquitto.uri(), "--handler=no:such"]:
             self.call("run", *wrong, code=1)
         unit = dict(re.findall(r"(?m)^(\w+)=(.*)", UNIT.read_text()))

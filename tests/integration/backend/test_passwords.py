@@ -10,6 +10,7 @@ import os
 import random
 import subprocess
 import sys
+import tempfile
 import traceback
 from pathlib import Path
 from unittest import mock
@@ -85,8 +86,11 @@ class Properties(rig.Case):
 
         def log_error(*_):
             said.write(traceback.format_exc())
-        with (mock.patch.object(sys, "argv", ["postbag-backend", *words]),
-              mock.patch.dict(os.environ, variables),
+        # A missing database would be refused before the other options.
+        with (tempfile.NamedTemporaryFile() as db,
+              mock.patch.object(sys, "argv", ["postbag-backend", *words]),
+              mock.patch.dict(os.environ, variables,
+                              POSTBAG_BACKEND_DB=db.name),
               mock.patch("postbag_backend.cli.verbs.log",
                          mock.Mock(error=log_error)),
               contextlib.redirect_stderr(said),

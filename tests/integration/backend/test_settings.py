@@ -219,6 +219,7 @@ class Long(Case):
         def limit():
             resource.setrlimit(resource.RLIMIT_DATA, (200 << 20, 200 << 20))
 
+        self.result("init")
         with open("huge", "wb") as file:
             file.truncate(2**28)
         login = "run", "mqtts://127.0.0.1:1", "--username=u"

@@ -3,8 +3,10 @@
 import contextlib
 import os
 import re
+import signal
 import sys
 import urllib.request
+from pathlib import Path
 from unittest import mock
 
 import git_history
@@ -22,6 +24,16 @@ from postbag_backend.worker import standby
 from postbag_backend.cli import main
 standby.SILENT_S = 1
 sys.exit(main())
+"""
+
+FORKS = """
+import os, time
+def handle(db, message):
+    if child := os.fork():
+        open("child", "w").write(str(child))
+    else:
+        time.sleep(60)
+        os._exit(0)
 """
 
 
@@ -166,6 +178,16 @@ class Sqlite(Case):
         first.kill()
         self.feed(*"x" * 20)
         self.rows(20, "SELECT 1 FROM postbag_message")
+
+    def test_forked_child_of_a_handler_does_not_keep_the_lock(self):
+        Path("forks.py").write_text(FORKS)
+        first = self.worker("--handler=forks:handle")
+        self.feed("x")
+        self.rows(1, "SELECT 1 FROM postbag_id")
+        child = int(Path("child").read_text())
+        self.addCleanup(os.kill, child, signal.SIGKILL)
+        first.kill()
+        self.worker("--handler=forks:handle", "--alone")
 
     def test_explicit_modes_are_refused_instead(self):
         self.default()

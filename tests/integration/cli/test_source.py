@@ -51,6 +51,20 @@ class DefaultSource(RelayCase):
             self.assertEqual(self.send("-c", ini),
                              {("y", f"/gateways/{name}")})
 
+    def test_source_is_always_a_uri_reference(self):
+        for name in "gateway #12", "zürich", "{a}", "a|b", "5%", "a#b#c":
+            self.put("t/a", "x")
+            self.assertEqual(self.send("-c", self.named(name)), {("x", OLD)})
+        for name in "a%20b", "gw#12", "00:1a@b?c":
+            self.put("t/a", "x")
+            self.assertEqual(self.send("-c", self.named(name)),
+                             {("x", f"/gateways/{name}")})
+
+    def named(self, client_id):
+        return self.write("named.ini", (
+            f"[postbag]\ndb = {self.db}\nrun_dir = none\n[mqtt]\n"
+            f'uri = {self.mosquitto.uri()}\nclient_id = "{client_id}"\n'))
+
     def send_to(self, dest, line=""):
         """Runs the destination's relay, whose client id is gw-DEST."""
         return self.send("-c", self.config(

@@ -59,6 +59,7 @@ const CALLS = {
     new Worker(process.argv[1], { argv: [path, "connect", "block"] }), "exit"),
   "child": () => assert.equal(String(spawnSync(process.execPath,
     [process.argv[1], path, "connect", "block"]).stdout), "ok\nok\n"),
+  "stranger": () => CALLS.child(),
   "many": () => Array.from({ length: process.env.PUTS }, () => block()),
   "open-in-block": () => block(openOther),
   "until-refused": async () => {
@@ -74,6 +75,9 @@ const OTHERS = {
       fs.rmSync(path + end);
     fs.copyFileSync("empty.db", path);
   },
+  "delete-shm": () => fs.rmSync(`${path}-shm`),
+  "delete-wal": () => fs.rmSync(`${path}-wal`),
+  "exit": () => {},
   "load": load,
   "open": openOther,
   "open-elsewhere": () => openOther("elsewhere.db"),
@@ -97,7 +101,8 @@ async function main() {
       fs.writeSync(1, `${error.message}\n`);
     }
   }
-  if (isMainThread) // like a power cut, this checkpoints nothing
+  // Like a power cut, this checkpoints nothing.
+  if (isMainThread && !words.includes("exit"))
     process.kill(process.pid, "SIGKILL");
 }
 

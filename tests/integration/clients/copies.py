@@ -6,6 +6,7 @@ import ctypes
 import os
 import shutil
 import sqlite3
+import subprocess
 import sys
 import threading
 import time
@@ -87,6 +88,11 @@ def child():
     assert os.wait()[1] == 0
 
 
+def stranger():
+    assert subprocess.run([sys.executable, __file__, PATH, "connect", "block"],
+                          capture_output=True).stdout == b"ok\nok\n"
+
+
 def until_refused():
     while True:
         step()
@@ -113,11 +119,13 @@ CALLS = {
     "connect": connect, "block": block, "plain": plain, "no-put": no_put,
     "step": step, "thread": thread, "child": child, "many": many,
     "open-in-block": lambda: block(body=open_other),
-    "until-refused": until_refused,
+    "until-refused": until_refused, "stranger": stranger,
 }
 OTHERS = {
     "own": own, "close": lambda: state.db.close(), "replace": replace,
-    "load": load,
+    "delete-shm": lambda: os.remove(PATH + "-shm"),
+    "delete-wal": lambda: os.remove(PATH + "-wal"),
+    "load": load, "exit": sys.exit,
     "open": open_other, "open-elsewhere": lambda: open_other("elsewhere.db"),
     "sell": lambda: other("INSERT INTO sale VALUES (1)"),
     "close-other": lambda: state.library.sqlite3_close(state.other),

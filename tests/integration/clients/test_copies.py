@@ -11,7 +11,8 @@ import languages
 import rig
 from node_tools import HERE
 
-WRITES = ("block", "plain", "no-put", "thread", "child", "open-in-block")
+WRITES = ("block", "plain", "no-put", "thread", "child", "open-in-block",
+          "stranger")
 CALLS = (*WRITES, "connect", "step", "until-refused")
 
 
@@ -70,7 +71,19 @@ class Copies:
         self.check("load hold connect step release open until-refused!")
 
     def test_copy_that_came_and_went_has_deleted_the_wal(self):
-        self.check("load connect block open sell close-other until-refused!")
+        for first in "connect block", "own plain":
+            for call in "block", "plain", "no-put", "step":
+                self.check(f"load {first} open sell close-other {call}!")
+
+    def test_copy_that_came_back_has_a_wal_of_its_own(self):
+        self.check("load connect block open sell close-other open sell block!")
+
+    def test_close_after_the_shm_file_was_deleted_keeps_all_commits(self):
+        for end in "close", "exit", "block! close connect block":
+            self.check(f"connect block delete-shm stranger {end}")
+
+    def test_close_saves_the_commits_of_a_deleted_wal(self):
+        self.check("connect block delete-shm delete-wal close")
 
     def test_refused_connect_works_once_the_other_copy_has_closed(self):
         self.check("load open sell connect! sell close-other connect block")

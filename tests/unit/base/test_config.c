@@ -55,6 +55,25 @@ static const char **text_of(struct postbag_config *c, const struct option *o)
     return (const char **)(void *)((char *)c + o->at);
 }
 
+static const char *mock_names(struct postbag_transport *t, const char **cert)
+{
+    (void)t, (void)cert;
+    return "gw 1";
+}
+
+PLAIN_CASE(test_replies_follow_an_id_that_the_source_cannot_hold)
+{
+    const struct postbag_transport_ops ops = {
+        .struct_size = sizeof(ops), .names = mock_names};
+    struct postbag_config from = least();
+    struct postbag_config c;
+
+    from.transport = &(struct postbag_transport){.ops = &ops};
+    assert_ok(postbag__config_copy(&c, &from, NULL));
+    assert_string_equal(c.reply_topics, "gw/gw 1/res/#");
+    postbag__config_free(&c);
+}
+
 PLAIN_CASE(test_option_that_is_zero_gets_its_default)
 {
     const struct postbag_config from = least();

@@ -91,8 +91,10 @@ def only_worker(path: str, ending: str, waits: bool) -> Iterator[None]:
     """Locks a file beside an SQLite database."""
     problem = f"{path} already has a worker"
     remedy = "several need PostgreSQL and --shared"
-    with open(os.path.realpath(path) + "-worker" + ending, "ab",
+    with open(os.path.realpath(path) + "-worker" + ending, "ab", buffering=0,
               opener=functools.partial(os.open, mode=FILE_MODE)) as lock:
+        # A handler's forked child would keep the lock of a dead worker.
+        os.register_at_fork(after_in_child=lock.close)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
