@@ -224,6 +224,8 @@ class Resend(Case):
 
     def test_old_release_ends_the_rule_of_topic_prefixes(self):
         put = "INSERT INTO outbox(topic, payload) VALUES ('other', 'x')"
+        self.begin()
+        self.start_consumer(self.mosquitto)
         self.options = {"topic_prefixes": "gw/"}
         self.take_over(rig.COMMAND, self.put)
         with self.assertRaisesRegex(sqlite3.IntegrityError, "topic_prefixes"):

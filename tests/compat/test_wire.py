@@ -41,7 +41,8 @@ class Wire(release.Case):
             sent = rig.wait_for(up_to_question, "a question")
             self.assertEqual(relay.end(), 0)
         else:
-            self.relay_once(self.mosquitto.uri(), **options)
+            self.relay_once(self.mosquitto.uri(), receipt_topic="none",
+                            **options)
         self.publish(self.mosquitto, "end", name)
         self.listener.wait_payload(name)
         return sent or so_far()[:-1]
