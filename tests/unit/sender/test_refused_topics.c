@@ -199,10 +199,10 @@ CASE(test_probe_does_not_overtake_an_older_message_with_the_same_key)
 }
 
 /* The refused messages outgrow their share of the disk. */
-static void keep_refused(struct bench *b, int mib, const char *values)
+static void keep_refused(struct bench *b, int mib, int is_urgent)
 {
-    fill_half(b, mib, values);
-    put(b, 50, "'ok', NULL, 0");
+    fill_half(b, mib, is_urgent ? "'no/a', NULL, 1" : "'no/a', NULL, 0");
+    put(b, 50, is_urgent ? "'ok', NULL, 1" : "'ok', NULL, 0");
     relay_open(&b->r);
     run_seconds(b, 600);
     put(b, 1, "'alarm', NULL, 2");
@@ -215,17 +215,17 @@ static void keep_refused(struct bench *b, int mib, const char *values)
 
 CASE(test_refused_bulk_is_kept_by_default_and_an_alarm_still_passes)
 {
-    keep_refused(b, 4, "'no/a', NULL, 0");
+    keep_refused(b, 4, 0);
 }
 
 CASE(test_refused_urgent_messages_are_kept_and_an_alarm_still_passes)
 {
-    keep_refused(b, 4, "'no/a', NULL, 1");
+    keep_refused(b, 4, 1);
 }
 
 CASE(test_alarm_passes_more_refused_messages_than_the_default_limit)
 {
-    keep_refused(b, 12, "'no/a', NULL, 0");
+    keep_refused(b, 12, 0);
 }
 
 /* The relay that sends has no option `overflow`, so the stored value counts. */
