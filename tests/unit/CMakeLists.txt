@@ -18,7 +18,7 @@ execute_process(COMMAND stat -f -c %a /dev/shm
 # Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
 # listed here.
 set(full_tier attempt_coalesce quarantine_mixed puback puback_throttle
-  refusal_table refused_backlog refused_recovery small_disk)
+  refusal_table refused_backlog refused_kept refused_recovery small_disk)
 set(prove_tier engine_outages no_statement no_statement_repair
   no_statement_salvage disk_budget held_limit_dead poison_crash_counts
   quarantine_silence refused_hang_ups refused_topics year)

@@ -127,7 +127,8 @@ class Unconfirmed(RelayCase):
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
                  "UPDATE outbox_receipt SET extra_rows = 1000")
         self.assertEqual(self.status()["paused"], 1)
-        result = self.once(self.config(self.port))
+        result = self.once(self.config(
+            self.port, more="[postbag]\nreceipt_topic = none\n"))
         self.assertEqual(result.returncode, OK, result.err)
         self.wait_for_status(delivered=6, paused=0)
 
