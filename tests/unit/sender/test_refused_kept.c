@@ -35,5 +35,6 @@ LONG_CASE(test_alarm_passes_more_refused_messages_than_the_default_limit)
 
 int main(void)
 {
+    install_limited_disk();
     return run_cases();
 }
