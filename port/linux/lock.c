@@ -17,13 +17,14 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "linux_port.h"
 #include "open_files.h"
 
 /* A fork can wait for the calling thread, so the tries to avoid one are limited. */
-enum { MAX_OPENS = 200, FORK_WAIT_US = 500 };
+enum { MAX_OPENS = 200, FORK_WAIT_NS = 500000 };
 
 struct postbag_lock {
     struct postbag_lock *_Atomic next;
@@ -111,7 +112,7 @@ static int open_between_forks(struct postbag_lock *l, const char *path)
         if (cause != 0 || forks_begun == ended || opens == MAX_OPENS)
             return cause;
         close_listed(l);
-        (void)usleep(FORK_WAIT_US);
+        (void)nanosleep(&(struct timespec){.tv_nsec = FORK_WAIT_NS}, NULL);
     }
 }
 

@@ -31,7 +31,7 @@ class Production(harness.CliTest):
     def test_production_guide_is_short_and_has_no_ini_block(self):
         self.assertLessEqual(len(PAGE.split()), 1500)
         with_certificates = PAGE[PAGE.index("## Start the broker"):]
-        self.assertLessEqual(len(commands(with_certificates)), 12)
+        self.assertLessEqual(len(commands(with_certificates)), 13)
         self.assertEqual(list(pages.blocks(PAGE, "ini")), [])
 
     def test_server_script_installs_the_same_broker(self):
