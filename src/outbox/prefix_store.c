@@ -96,8 +96,9 @@ static const char *make_trigger(
         ") FROM outbox_prefix_rule AS r JOIN outbox_dest AS d"
         " ON d.name = r.dest AND d.epoch = r.epoch WHERE r.dest = '",
         dest, strlen(dest));
-    add(sql, " AND instr(ifnull(NEW.headers, ''), '" FORWARDED "') <> 1"
-             " AND instr(ifnull(NEW.headers, ''), '\"causationid\"') = 0; END");
+    add(sql,
+        " AND instr(ifnull(NEW.headers, ''), '" FORWARDED "') <> 1"
+        " AND instr(ifnull(NEW.headers, ''), '\"causationid\":') = 0; END");
     return sql->err == POSTBAG_OK ? postbag__arena_at(sql, start) : NULL;
 }
 

@@ -106,6 +106,12 @@ class Prefixes(RelayCase):
                      "-D", "publish", "user-property", "id", "1")
         self.wait_for_status(delivered=1)
 
+    def test_only_a_header_named_causationid_marks_a_reply(self) -> None:
+        self.put("app/7", "x", "--headers", '{"causationid": "1"}')
+        result = self.run_cli("put", self.db, "app/7", "-m", "x",
+                              "--headers", '{"column": "causationid"}')
+        self.assertIn(REFUSAL, result.err)
+
     def test_forwarded_message_keeps_its_topic(self) -> None:
         local = self.broker().port
         self.edit("[mqtt]\n", f"[forward local]\nuri = tcp://127.0.0.1:{local}"
