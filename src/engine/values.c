@@ -18,6 +18,7 @@ enum {
     STALE_US = 2 * 1000000,
     POLL_US = 10 * 1000,
     CATCH_UP_GAP_US = 500 * 1000,
+    FULL_MS = 1000,
     /* Firmware that has sent a value within this time will soon send another. */
     ACTIVE_US = 5 * 60 * 1000000,
     LOG_US = 10 * 60 * 1000000
@@ -71,6 +72,25 @@ static int check_transport(struct values *v)
     return POSTBAG_ESTATE;
 }
 
+/* EFULL tells firmware to wait a moment and call again.  In a pause, only a replacement
+ * makes room, and it does so at once.  So if the queue stays full, the error becomes
+ * EAGAIN, or such firmware would block until the pause ends. */
+static int enqueue(
+    struct values *v, const struct postbag_frame *frame, int64_t now_us)
+{
+    int err = postbag__value_queue_add(&v->queue, frame, now_us);
+    uint32_t now_ms = (uint32_t)(now_us / 1000) | 1;
+    uint32_t since_ms = 0;
+
+    if (err != POSTBAG_EFULL || v->refusal != POSTBAG_EAGAIN)
+        v->full_since_ms = 0;
+    else if (!atomic_compare_exchange_strong(
+                 &v->full_since_ms, &since_ms, now_ms) &&
+             (int32_t)(now_ms - since_ms) >= FULL_MS)
+        return POSTBAG_EAGAIN;
+    return err;
+}
+
 int postbag__values_add(struct values *v, const struct postbag_message *from)
 {
     const struct sender_context *ctx = &v->sender->ctx;
@@ -92,7 +112,7 @@ int postbag__values_add(struct values *v, const struct postbag_message *from)
 
     err = frame.retain ? v->retained_refusal : v->refusal;
     if (err == POSTBAG_OK)
-        err = postbag__value_queue_add(&v->queue, &frame, sender_now_us(ctx));
+        err = enqueue(v, &frame, sender_now_us(ctx));
     if (err == POSTBAG_OK)
         ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
     else

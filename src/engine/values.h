@@ -30,6 +30,8 @@ struct values {
     struct value_pause pause;
     /* The errors that a new value gets without and with `retain`, or OK. */
     atomic_int refusal, retained_refusal;
+    /* Since when values have found the queue full in a pause, or 0. */
+    _Atomic uint32_t full_since_ms;
     atomic_int has_logged_no_qos0, has_logged_echo;
     struct log_limit rejections;
     /* The hashes of recently sent topics, each at its remainder. */

@@ -198,6 +198,43 @@ CASE(test_full_queue_refuses_a_value_that_would_wait)
     assert_int_equal(publish_state(d, count, 1), POSTBAG_EFULL);
 }
 
+/* Calls again after EFULL, as the guide's publish_patiently does. */
+static int publish_patiently(struct engine_fixture *d, int state, int number)
+{
+    int err = publish_state(d, state, number);
+
+    for (int i = 0; i < 500 && err == POSTBAG_EFULL; i++) {
+        step_ms(d, 10);
+        err = publish_state(d, state, number);
+    }
+    return err;
+}
+
+CASE(test_patient_burst_does_not_wait_for_the_end_of_a_pause)
+{
+    start_in_pause(d);
+    int64_t begun_us = d->sim.mono_us;
+    int err = POSTBAG_OK;
+
+    d->out->on_value = NULL;
+    for (int i = 0; i < 1000; i++)
+        err = publish_patiently(d, i, 1);
+    assert_in_range(d->sim.mono_us - begun_us, 0, 1100000);
+    assert_int_equal(err, POSTBAG_EAGAIN);
+}
+
+CASE(test_patient_bursts_replace_the_waiting_states)
+{
+    start_in_pause(d);
+    for (int number = 1; number <= 4; number++) {
+        for (int i = 0; i < 2 * STATES; i++)
+            assert_ok(publish_patiently(d, i % STATES, number));
+        step_ms(d, 2000);
+    }
+    step_ms(d, 2200);
+    assert_states(4);
+}
+
 CASE(test_operators_pause_refuses_and_drops_waiting_values)
 {
     start_in_pause(d);
