@@ -52,9 +52,14 @@ class DefaultSource(RelayCase):
                              {("y", f"/gateways/{name}")})
 
     def test_source_is_always_a_uri_reference(self):
-        for name in "gateway #12", "zürich", "{a}", "a|b", "5%", "a#b#c":
+        for name, encoded in (
+                ("gateway #12", "gateway%20%2312"), ("zürich", "z%C3%BCrich"),
+                ("{a}", "%7Ba%7D"), ("a|b", "a%7Cb"), ("5%", "5%25"),
+                ("a#b#c", "a%23b%23c"), ("|" * 81 + "ab", "%7C" * 81 + "ab"),
+                ("|" * 82, "postbag")):
             self.put("t/a", "x")
-            self.assertEqual(self.send("-c", self.named(name)), {("x", OLD)})
+            self.assertEqual(self.send("-c", self.named(name)),
+                             {("x", f"/gateways/{encoded}")})
         for name in "a%20b", "gw#12", "00:1a@b?c":
             self.put("t/a", "x")
             self.assertEqual(self.send("-c", self.named(name)),
