@@ -12,9 +12,13 @@
 #include <unistd.h>
 
 #include "admin/admin.h"
+#include "base/config.h"
 #include "base/lesser.h"
 #include "common/cli.h"
+#include "db/transaction.h"
 #include "outbox/prefix_store.h"
+#include "outbox/receipt_options.h"
+#include "outbox/receipt_store.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
 
@@ -211,22 +215,53 @@ static int has_application_tables(const char *path)
     return has_tables;
 }
 
-/* Lets the rule apply to a program that puts before the relay's first start. */
-static int store_prefixes(const struct postbag_admin_config *config,
-    const char *prefixes, struct postbag_fault *why)
+static int write_receipts(struct db *db, const struct postbag_config *c)
 {
-    struct postbag_admin *admin;
-    int err = postbag_admin_open(&admin, config, why);
+    const struct dest dest = {db, c->dest};
+    const struct receipt_options options = {
+        .rules = {.raw_topics = c->raw_topics,
+            .receipt_topics = c->receipt_topics,
+            .source = c->source,
+            .profile = postbag_profile_find("any")},
+        .topic = c->receipt_topic,
+        .receipt_s = c->receipt_s,
+        .window = c->receipt_window};
+    int64_t confirmed[POSTBAG__LANES];
+    int err = postbag__receipt_on(&dest, confirmed);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__prefixes_set(&admin->db, "main", prefixes);
-    *why = admin->db.fault;
-    postbag_admin_close(admin);
+    return err == POSTBAG_OK
+               ? postbag__receipt_options_write(db, c->dest, &options, 1)
+               : err;
+}
+
+/* Switches receipts and their rule for topics on, so that they also apply to a
+ * program that puts or relays before the configured relay's first start. */
+static int store_receipts(const struct postbag_admin_config *config,
+    const struct postbag_config *engine, struct postbag_fault *why)
+{
+    struct postbag_config c;
+    struct postbag_admin *admin;
+    int err = postbag__config_copy(&c, engine, why);
+
+    if (err == POSTBAG_OK)
+        err = postbag_admin_open(&admin, config, why);
+    if (err == POSTBAG_OK) {
+        struct db *db = &admin->db;
+
+        err = postbag__begin(db, DB_FULL);
+        if (err == POSTBAG_OK)
+            err = postbag__db_end(db, write_receipts(db, &c));
+        if (err == POSTBAG_OK)
+            err = postbag__prefixes_set(db, c.dest, c.topic_prefixes);
+        *why = db->fault;
+        postbag_admin_close(admin);
+    }
+    postbag__config_free(&c);
     return err;
 }
 
-int storage_make_database(const struct plan *p, const char *prefixes)
+int storage_make_database(
+    const struct plan *p, const struct postbag_config *engine)
 {
     struct stat info;
     int is_new = stat(p->db, &info) != 0 || info.st_size == 0;
@@ -247,8 +282,8 @@ int storage_make_database(const struct plan *p, const char *prefixes)
     mode_t mask = umask(077);
     int err = postbag_admin_init(&config, 0, &why);
     /* An existing database may still serve a program with another file. */
-    if (err == POSTBAG_OK && is_new && prefixes != NULL)
-        err = store_prefixes(&config, prefixes, &why);
+    if (err == POSTBAG_OK && is_new && engine->topic_prefixes != NULL)
+        err = store_receipts(&config, engine, &why);
     (void)umask(mask);
     if (err != POSTBAG_OK)
         return cli_fail(p->db, &why);

@@ -3,6 +3,7 @@
 #ifndef POSTBAG_CLI_SETUP_STORAGE_H
 #define POSTBAG_CLI_SETUP_STORAGE_H
 
+#include "postbag/postbag.h"
 #include "setup/plan.h"
 
 /* Checks that the file `path` could be created, and prints what to do if not.
@@ -30,8 +31,9 @@ int storage_set_limits(struct plan *p);
 int storage_make_folders(const char *path, const struct owner *owner);
 
 /* Creates a database that only its owner can access, or adds Postbag's tables to
- * an existing database.  Call this as the user p->owner.  `prefixes` is the option
- * topic_prefixes, or NULL. */
-int storage_make_database(const struct plan *p, const char *prefixes);
+ * an existing database.  Call this as the user p->owner.  `engine` is the planned
+ * configuration. */
+int storage_make_database(
+    const struct plan *p, const struct postbag_config *engine);
 
 #endif

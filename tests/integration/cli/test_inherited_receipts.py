@@ -37,5 +37,17 @@ class Inheritance(RelayCase):
         self.assert_switches_off("profile = eventgrid")
 
 
+class BeforeTheFirstStart(RelayCase):
+    def test_plain_file_continues_the_receipts_that_setup_chose(self) -> None:
+        port = self.broker().port
+        self.db = self.path("new.db")
+        self.ok("setup", f"tcp://127.0.0.1:{port}", "--offline", "--remote",
+                "--name=gw1", "--db", self.db, "--config", self.path("new.ini"))
+        self.put("gw/gw1/sale", "x", "--priority", "1")
+        self.ok("verify", self.db)
+        self.relay(port)
+        self.wait_for_status(delivered=1, unconfirmed=1, receipts=1)
+
+
 if __name__ == "__main__":
     unittest.main()
