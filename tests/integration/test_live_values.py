@@ -223,7 +223,7 @@ class LiveValues(rig.Case):
         broker = self.fake_broker("closetopic=live/", "ackdelay=5")
         relay = self.relay(broker.uri(), FLOOD)
         database = self.database()
-        database.put_many(0, 50)
+        database.put_many(0, 50, topic="gw/gw1/data")
         relay.wait_err(f"a live value on {TOPIC} may have caused")
         relay.wait_err("live values pause for 10 s")
         rig.wait_for(lambda: self.live_state().get("delivered") == "50",

@@ -398,7 +398,7 @@ class Product(WithUpdate):
         rig.wait_for(lambda: self.db.counts()["put"] == 3, "the first puts")
         while self.db.counts()["put"] < 8:
             self.db.run("INSERT INTO outbox(topic, payload, priority)"
-                        " VALUES ('filler', '', 1)")
+                        " VALUES ('gw/gw1/filler', '', 1)")
         self.db.run("INSERT INTO setting(name, value)"
                     " VALUES ('level_max', 40)")
         firmware.wait_err("outbox is full")

@@ -493,13 +493,14 @@ class Database:
         self.run("INSERT INTO outbox(topic, payload) VALUES (?, ?)", topic,
                  payload)
 
-    def put_many(self, first, count, size=0):
+    def put_many(self, first, count, size=0, topic="t"):
         """Puts `count` messages in one transaction.  Their payloads are the
         numbers from `first` on, padded with spaces to `size` bytes."""
         self.run(
             "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
             " (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1 + ?2 - 1)"
-            " SELECT 't', printf('%-*s', ?3, i) FROM n", first, count, size)
+            " SELECT ?4, printf('%-*s', ?3, i) FROM n",
+            first, count, size, topic)
 
     def counts(self):
         """Returns a dict with the numbers of messages that were put, settled,

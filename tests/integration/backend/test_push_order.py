@@ -10,6 +10,7 @@ import rig
 from postbag_backend.db import sqlite
 from postbag_backend.push import lease, queue, sender
 from postbag_backend.push.client import Failure
+from postbag_backend.store import schema
 
 REFUSED = Failure("HTTP 400", is_verdict=True)
 TOO_LARGE = Failure("HTTP 413", is_verdict=True, is_too_large=True)
@@ -39,6 +40,7 @@ class Case(unittest.TestCase):
         self.enterContext(mock.patch.dict(sqlite.MACROS, now="0"))
         logging.disable(logging.WARNING)
         self.addCleanup(logging.disable, logging.NOTSET)
+        schema.create(self.db)
         lease.turn_on(self.db)
         self.sender = sender.Sender(self, 1)
         self.accepted, self.calls, self.ids = [], [], {}

@@ -294,6 +294,7 @@ class WrongName(NameCase):
         self.running.wait_err('"0a1b" differs from its certificate\'s name')
 
     def test_changed_name_is_not_reported_if_all_messages_are_accepted(self):
+        self.edit(topic_prefixes="")
         self.ran_offline_as("0a1b")
         self.without_certificate()
         self.put("gw/gw1/data", "x")
@@ -303,6 +304,7 @@ class WrongName(NameCase):
         self.assertNotIn("differs", self.running.log_text())
 
     def test_acl_is_also_blamed_for_a_refusal_if_the_name_has_changed(self):
+        self.edit(topic_prefixes="")
         self.ran_offline_as("bench")
         self.without_certificate()
         self.put("other/topic", "x")
