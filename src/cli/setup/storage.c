@@ -217,51 +217,47 @@ static int has_application_tables(const char *path)
 
 static int write_receipts(struct db *db, const struct postbag_config *c)
 {
-    const struct dest dest = {db, c->dest};
+    const struct dest dest = {db, "main"};
     const struct receipt_options options = {
-        .rules = {.raw_topics = c->raw_topics,
+        .rules = {.raw_topics = postbag__config_default("raw_topics"),
             .receipt_topics = c->receipt_topics,
             .source = c->source,
             .profile = postbag_profile_find("any")},
         .topic = c->receipt_topic,
         .receipt_s = c->receipt_s,
-        .window = c->receipt_window};
+        .window = postbag__config_number("receipt_window")};
     int64_t confirmed[POSTBAG__LANES];
-    int err = postbag__receipt_on(&dest, confirmed);
+    int err = postbag__begin(db, DB_FULL);
 
-    return err == POSTBAG_OK
-               ? postbag__receipt_options_write(db, c->dest, &options, 1)
-               : err;
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__receipt_on(&dest, confirmed);
+    if (err == POSTBAG_OK)
+        err = postbag__receipt_options_write(db, dest.name, &options, 1);
+    return postbag__db_end(db, err);
 }
 
-/* Switches receipts and their rule for topics on, so that they also apply to a
+/* Stores the file's receipts and its rule for topics, so that they also apply to a
  * program that puts or relays before the configured relay's first start. */
-static int store_receipts(const struct postbag_admin_config *config,
-    const struct postbag_config *engine, struct postbag_fault *why)
+static int store_rules(const struct postbag_admin_config *config,
+    const struct config *file, struct postbag_fault *why)
 {
-    struct postbag_config c;
+    const char *prefixes = file->engine.topic_prefixes;
     struct postbag_admin *admin;
-    int err = postbag__config_copy(&c, engine, why);
+    int err = postbag_admin_open(&admin, config, why);
 
-    if (err == POSTBAG_OK)
-        err = postbag_admin_open(&admin, config, why);
-    if (err == POSTBAG_OK) {
-        struct db *db = &admin->db;
-
-        err = postbag__begin(db, DB_FULL);
-        if (err == POSTBAG_OK)
-            err = postbag__db_end(db, write_receipts(db, &c));
-        if (err == POSTBAG_OK)
-            err = postbag__prefixes_set(db, c.dest, c.topic_prefixes);
-        *why = db->fault;
-        postbag_admin_close(admin);
-    }
-    postbag__config_free(&c);
+    if (err != POSTBAG_OK)
+        return err;
+    if (config_has_receipts(file))
+        err = write_receipts(&admin->db, &file->engine);
+    if (err == POSTBAG_OK && prefixes != NULL)
+        err = postbag__prefixes_set(&admin->db, "main", prefixes);
+    *why = admin->db.fault;
+    postbag_admin_close(admin);
     return err;
 }
 
-int storage_make_database(
-    const struct plan *p, const struct postbag_config *engine)
+int storage_make_database(const struct plan *p, const struct config *file)
 {
     struct stat info;
     int is_new = stat(p->db, &info) != 0 || info.st_size == 0;
@@ -282,8 +278,8 @@ int storage_make_database(
     mode_t mask = umask(077);
     int err = postbag_admin_init(&config, 0, &why);
     /* An existing database may still serve a program with another file. */
-    if (err == POSTBAG_OK && is_new && engine->topic_prefixes != NULL)
-        err = store_receipts(&config, engine, &why);
+    if (err == POSTBAG_OK && is_new)
+        err = store_rules(&config, file, &why);
     (void)umask(mask);
     if (err != POSTBAG_OK)
         return cli_fail(p->db, &why);

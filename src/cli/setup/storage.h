@@ -3,7 +3,7 @@
 #ifndef POSTBAG_CLI_SETUP_STORAGE_H
 #define POSTBAG_CLI_SETUP_STORAGE_H
 
-#include "postbag/postbag.h"
+#include "ini/config.h"
 #include "setup/plan.h"
 
 /* Checks that the file `path` could be created, and prints what to do if not.
@@ -31,9 +31,8 @@ int storage_set_limits(struct plan *p);
 int storage_make_folders(const char *path, const struct owner *owner);
 
 /* Creates a database that only its owner can access, or adds Postbag's tables to
- * an existing database.  Call this as the user p->owner.  `engine` is the planned
+ * an existing database.  Call this as the user p->owner.  `file` is the planned
  * configuration. */
-int storage_make_database(
-    const struct plan *p, const struct postbag_config *engine);
+int storage_make_database(const struct plan *p, const struct config *file);
 
 #endif
