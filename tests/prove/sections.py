@@ -67,7 +67,8 @@ ROUNDS = (
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(held_queue_requeue|lane|puback|quarantine)"
+             share="unit_test_(held_queue_requeue|lane|puback|quarantine"
+             "|refused_kept)"
              "|test_paho_.*(resets|attempts)|fuzz_|clients_relay"
              "|cli_(forward|in_ram|kept_replies|relay_stop|runs|side_files"
              "|small_)|compat_backend$")),

@@ -12,6 +12,7 @@
 #define config_count postbag__config_count
 #define config_drop_will postbag__config_drop_will
 #define config_field postbag__config_field
+#define config_has_receipts postbag__config_has_receipts
 #define config_has_single_connection postbag__config_has_single_connection
 #define config_inbound_mqtt postbag__config_inbound_mqtt
 #define config_line_of postbag__config_line_of
@@ -47,6 +48,7 @@
 #define production_warn_of_replies postbag__production_warn_of_replies
 #define quantity_forms postbag__quantity_forms
 #define quantity_read postbag__quantity_read
+#define secret_file_exposure postbag__secret_file_exposure
 #define section_header_read postbag__section_header_read
 #define section_kinds postbag__section_kinds
 #define span_is postbag__span_is

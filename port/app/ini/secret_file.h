@@ -5,6 +5,8 @@
 
 #include <sys/stat.h>
 
+#include "ini/names.h"
+
 enum exposure {
     /* The file's mode, or a folder above it, keeps the others out. */
     EXPOSURE_NONE,

@@ -707,8 +707,10 @@ static void fork_beside_locking(void)
 
 CASE(test_child_keeps_no_lock_that_another_thread_was_taking)
 {
+    atomic_int is_done = 0;
+
     kill_after(fork_beside_locking);
-    (void)lock_many(&(atomic_int){0});
+    (void)lock_many(&is_done);
 }
 
 CASE(test_child_keeps_a_file_that_has_got_the_number_of_a_lock)

@@ -14,6 +14,7 @@ static void relay_all(struct torture *t)
     int err;
 
     fixture_transports(t, 0);
+    t->config.receipt_topic = POSTBAG_NO_RECEIPTS;
     fixture_engine(t);
     err = fixture_run_ms(t, LONG_ENOUGH_MS);
     EXPECT(t, err == POSTBAG_OK, "at the end, a step: %s (%s)",
