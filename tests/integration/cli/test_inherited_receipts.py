@@ -42,7 +42,8 @@ class BeforeTheFirstStart(RelayCase):
         port = self.broker().port
         self.db = self.path("new.db")
         self.ok("setup", f"tcp://127.0.0.1:{port}", "--offline", "--remote",
-                "--name=gw1", "--db", self.db, "--config", self.path("new.ini"))
+                "--name=gw1", "--db", self.db,
+                "--config", self.path("new.ini"))
         self.put("gw/gw1/sale", "x", "--priority", "1")
         self.ok("verify", self.db)
         self.relay(port)
