@@ -46,7 +46,8 @@ POSTBAG_CHECK int postbag__outbound_stop(
 /* Records the results of sends, checks the timeouts, and calls
  * postbag__link_step. */
 POSTBAG_CHECK int postbag__outbound_poll(struct outbound *o, int64_t now_us);
-/* Send the health message if it is due, then queued messages. */
+/* Sends the health message and the question for the time if they are due, and then
+ * queued messages. */
 POSTBAG_CHECK int postbag__outbound_send(
     struct outbound *o, int64_t now_us, const char *stall_reason);
 /* Returns when the next step is due.  Set is_draining during a stop, when nothing

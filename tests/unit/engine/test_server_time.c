@@ -43,6 +43,28 @@ static void presume(int64_t error_ms)
     world.is_presumed = 1;
 }
 
+/* ---- the question ---- */
+
+static void expect_report_first(void *ctx, const struct postbag_frame *f)
+{
+    assert_int_equal(fake_count(world.d->out, "h"), 1);
+    hear_question(ctx, f);
+}
+
+static void watch_questions(void)
+{
+    world.d->out->on_value = expect_report_first;
+}
+
+/* The back end sends commands at a first contact, and must know the board by then. */
+CASE(test_health_report_precedes_the_first_question)
+{
+    d->c.health_topic = "h";
+    world.set_up_consumers = watch_questions;
+    start_relay();
+    assert_int_equal(world.time_questions, 1);
+}
+
 /* ---- times ---- */
 
 CASE(test_backlog_and_live_messages_get_the_true_time)
