@@ -37,8 +37,8 @@ USES = {
     "bridge": ["engine"],
     "cli": ["admin", "bridge"],
 }
-# The same for the folders of the back end.  Its module `report` is a layer,
-# and its other modules outside the folders are the layer "".
+# The same for the folders of the back end.  Its modules `report` and `alarms`
+# are layers, and its other modules outside the folders are the layer "".
 BACKEND = "port/backend/postbag_backend"
 BACKEND_USES = {
     "": [],
@@ -50,7 +50,8 @@ BACKEND_USES = {
     "settings": ["store"],
     "push": ["report", "mqtt"],
     "worker": ["push", "settings"],
-    "web": ["push", "settings"],
+    "alarms": ["push"],
+    "web": ["alarms", "settings"],
     "cli": ["worker", "web"],
     "__main__": ["cli"],
 }

@@ -16,7 +16,7 @@ import rig
 import scene
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.store import recovery, schema
-from postbag_backend.web.problems import PROBLEMS
+from postbag_backend.remedies import PROBLEMS
 from samples import health
 
 DESKTOP, TABLET, PHONE = 1200, 960, 360

@@ -137,7 +137,7 @@ class Rules(Tables):
         return [json.loads(each.payload)["have"] for each in answers]
 
     def shown(self):
-        return {WARNING in " ".join(consumers.problems(self.db)),
+        return {WARNING in str(consumers.problems(self.db)),
                 WARNING in str(fleet_page.render(self.db, {})),
                 'workers_behind{consumer="default"} 1'
                 in metrics.of_database(self.db, 1)}
@@ -184,7 +184,7 @@ class Rules(Tables):
 
     def test_warning_does_not_promise_that_gateways_have_paused(self):
         self.report(True, True)
-        warning, = consumers.problems(self.db)
+        warning, = map(str, consumers.problems(self.db))
         self.assertIn("alarms can be late, and gateways may pause", warning)
 
     def test_answer_waits_for_what_a_colleague_has_yet_to_read(self):

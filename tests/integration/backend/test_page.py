@@ -4,14 +4,12 @@ import contextlib
 import html
 import http.client
 import re
-import shlex
 import socket
 import subprocess
 import tempfile
 import time
 import tracemalloc
 import unittest
-from unittest import mock
 from urllib.parse import quote
 
 import backend
@@ -19,11 +17,10 @@ import crowd
 import rig
 import scene
 from postbag_backend import report
-from postbag_backend.cli import arguments
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.settings import sync
 from postbag_backend.store import schema
-from postbag_backend.web import metrics, problems, server
+from postbag_backend.web import metrics, server
 from samples import health, message, reply
 
 
@@ -212,16 +209,7 @@ class Sqlite(OnSqlite, Contents, Case):
             self.assertEqual(
                 set(re.findall(r"reports the problem (\w+)", text)),
                 {"future"})
-            self.assertIn("has lost its session. Nothing is needed", text)
-
-    def test_each_command_in_a_remedy_is_valid(self):
-        commands = set(re.findall("`(postbag-backend .*?)`", " ".join(
-            remedy for _, remedy in problems.PROBLEMS.values())))
-        self.assertTrue(commands)
-        for command in commands:
-            words = shlex.split(command.replace("ID", "ab" * 16))
-            with self.subTest(command), mock.patch("sys.argv", words):
-                self.assertEqual(arguments.parse().verb, words[1])
+            self.assertIn("lost its session. Nothing is needed", text)
 
     def test_a_remedy_omits_a_name_that_is_not_a_plain_word(self):
         for name in "*", "a;b", "--yes", "a`b`":

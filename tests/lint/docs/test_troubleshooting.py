@@ -2,10 +2,15 @@
 """Checks that the troubleshooting page lists each problem that the programs
 can report, and that each text quoted on the page occurs in their source."""
 import ast
+import os
 import re
+import sys
 import unittest
 
 import pages
+
+sys.path.append(os.path.join(pages.ROOT, "port/backend"))
+from postbag_backend import remedies  # noqa: E402
 
 PAGE = (pages.read("docs/troubleshooting.md")
         + pages.read("docs/backend/troubleshooting.md"))
@@ -74,7 +79,7 @@ def problems_of_check():
 
 
 def problems_of_the_back_end():
-    return {*ast.literal_eval(definition("web/problems.py", "PROBLEMS").value),
+    return {*remedies.PROBLEMS,
             *re.findall(r"(?:THEN|ELSE) '(\w+) '",
                         pages.read(BACKEND + "store/additions.sql")),
             *re.findall(r"(?:THEN|ELSE) ' (\w+)'",

@@ -13,6 +13,7 @@ from typing import Concatenate
 from ..db.database import Database, Unavailable
 from ..model import Error, printable
 from ..protocol import batches, wire
+from ..remedies import Alarm
 from ..watchdog import STOP_S
 from . import event, lease, queue, state
 from .channel import P, T
@@ -41,7 +42,7 @@ class Pusher:
         self._stalled: tuple[float, str] | None = None
         self._check_at = 0.0
         self._sender = Sender(self, batch)
-        self._gaps: list[str] = []
+        self._gaps: list[Alarm] = []
         self._name_refusals_at = 0.0
         self._logged = "", 0.0
 

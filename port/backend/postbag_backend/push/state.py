@@ -2,17 +2,18 @@
 """Describes pushing for `status`, the metrics, the page and the log."""
 from ..db.database import Database
 from ..model import Error
+from ..remedies import Alarm
 from ..report import span
 from ..store import consumers
 from ..store.overview import Record
 from . import lease, queue
 
-NOTHING_STORED = ("a worker with --handler stores nothing in postbag_message,"
-                  " so its messages are NOT pushed; keep it, and add a"
-                  " worker with `--consumer store` and no --handler")
-NO_TRIGGER = ("postbag_message lacks the trigger postbag_push_copy, or it is"
-              " disabled, so its messages are NOT pushed; enable it, or"
-              " restart the pusher to create it")
+NOTHING_STORED = Alarm(
+    "push_bypassed", "a worker with --handler stores nothing in"
+    " postbag_message, so its messages are NOT pushed")
+NO_TRIGGER = Alarm(
+    "push_detached", "postbag_message lacks the trigger postbag_push_copy, or"
+    " it is disabled, so its messages are NOT pushed")
 
 
 def read(db: Database) -> Record | None:
@@ -39,24 +40,24 @@ def summary(record: Record) -> str:
         f", the oldest for {span(record['oldest_age_s'])}" if waiting else "")
 
 
-def problems(db: Database, record: Record | None) -> list[str]:
-    """The problems of pushing, as sentences."""
+def problems(db: Database, record: Record | None) -> list[Alarm]:
+    """The alarms of pushing."""
     if record is None:
         return []
     found = []
     if record["state"] == "stalled":
-        found.append(f"the pusher on {record['host']} is stalled:"
-                     f" {record['reason']}")
+        found.append(Alarm("pusher_stalled", f"the pusher on {record['host']}"
+                           f" is stalled: {record['reason']}"))
     elif record["state"] != "running":
-        found.append("no pusher is running, so its queue grows; start one, or"
-                     " run `postbag-backend retire push`")
+        found.append(Alarm("no_pusher",
+                           "no pusher is running, so its queue grows"))
     elif record["reason"]:
-        found.append(record["reason"])
+        found.append(Alarm("push_refused", record["reason"]))
     return found + gaps(db)
 
 
-def gaps(db: Database) -> list[str]:
-    """Why messages do not reach the queue, as sentences."""
+def gaps(db: Database) -> list[Alarm]:
+    """Why messages do not reach the queue."""
     with db.transaction(write=False):
         is_detached = lease.is_on(db) and not queue.is_attached(db)
     return [NO_TRIGGER] * is_detached + [NOTHING_STORED] * is_bypassed(db)

@@ -7,10 +7,10 @@ from ..push import state
 from ..report import span
 from ..store import consumers, overview, recovery
 from ..store.overview import Record
-from .layout import (advice, badge, document, error_text, foreign, notice,
-                     section, severity)
+from .layout import (badge, document, error_text, foreign, notice, section,
+                     severity)
 from .markup import Html, join, number, relative_time, tag, url
-from .problems import code_name, meaning, remedy
+from .problems import alarm_remedy, code_name, meaning, remedy
 from .queries import ROWS
 from .server import Query, Response
 
@@ -65,8 +65,8 @@ def render(db: Database, query: Query) -> Response:
                 + state.problems(db, push))
     return document(
         "Fleet", now_ms, tag("h1", "Fleet"),
-        *(tag("p", advice(error_text(text[0].upper() + text[1:])),
-              class_="alarm") for text in problems),
+        *(tag("p", error_text(each.text[0].upper() + each.text[1:]), ". ",
+              alarm_remedy(each), class_="alarm") for each in problems),
         _tiles(totals, show), gateways,
         section("Workers", None, WORKERS,
                 [_worker(each, now_ms) for each in workers],

@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: MIT
+"""Gathers the back end's own alarms."""
+from .db.database import Database
+from .push import state
+from .remedies import Alarm
+from .store import consumers, recovery
+
+
+def read(db: Database) -> list[Alarm]:
+    """The alarms of the workers, a recovery and the pusher. Call it outside a
+    transaction."""
+    return (consumers.problems(db) + recovery.problems(db)
+            + state.problems(db, state.read(db)))
