@@ -3,7 +3,7 @@
 remedies.ini, which also explains the fields."""
 import configparser
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from importlib import resources
 from typing import Any
@@ -32,18 +32,22 @@ class Problem:
         """Whether this is a past event, and not a present state."""
         return bool(self.event)
 
+    @property
+    def duration(self) -> str:
+        """For an event, a sentence to append that says how long it shows."""
+        return self.event and (f" It is reported for {self.event} after the"
+                               " event.")
+
     def advice(self, gateway: str = "", has_shell: bool = True) -> str:
         """The remedy for a reader at the server. One without a shell learns
         that the commands are for someone else."""
         parts = [self.remedy]
-        if self.event:
-            parts.append(f"It is reported for {self.event} after the event.")
         if self.server:
             parts.append(self.server if has_shell
                          else f"For an operator on the server: {self.server}")
         elif self.gateway:
             parts.append(f"For an operator on the gateway: {self.gateway}")
-        text = " ".join(parts)
+        text = " ".join(parts) + self.duration
         return (text.replace("NAME", gateway) if PLAIN_NAME.fullmatch(gateway)
                 else text)
 
@@ -64,8 +68,9 @@ class Alarm:
         return f"{self.text.removesuffix('.')}. {self.problem.advice()}"
 
 
-def read(link: str = r"\1") -> dict[str, Problem]:
-    """The table, with each link replaced by this template of `re.sub`."""
+def read(link: Callable[[re.Match[str]], str] = lambda found: found[1]
+         ) -> dict[str, Problem]:
+    """The table. `link` rewrites each link, by default to its text."""
     parser = configparser.ConfigParser(interpolation=None)
     parser.read_string(resources.files("postbag_backend").joinpath(
         "remedies.ini").read_text("utf-8"))

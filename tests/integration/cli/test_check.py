@@ -4,12 +4,23 @@ import json
 import re
 import sqlite3
 import subprocess
+import sys
+import time
 import unittest
 
 from harness import POSTBAG, RelayCase, wait_for
+import pages  # after harness, which finds it
+
+sys.path.append(f"{pages.ROOT}/port/backend")
+from postbag_backend import remedies  # noqa: E402
 
 STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
 QUICK = "[postbag]\nmax_attempts = 1\nreconnect_cap_ms = 200\n"
+
+
+def remedy(name):
+    row = remedies.TABLE[name]
+    return f"{row.remedy} {row.gateway}".strip() + row.duration
 
 
 class Refusal(RelayCase):
@@ -127,6 +138,41 @@ class Check(RelayCase):
         self.rewrite_state(relay, connected=0, error="no|x=1", stalled="full")
         text, _ = self.check().out.split("|")
         self.assertIn(r"(no\x7cx=1); main: stalled (full)", text)
+
+    def test_check_gives_each_remedy_once_after_the_line_for_nagios(self):
+        self.ok("dest", "add", self.db, "second")
+        self.ok("pause", self.db)
+        first, *others = self.check().out.splitlines()
+        self.assertRegex(first, r"^POSTBAG CRITICAL: main: no relay is running;"
+                         r" main: paused; second: no relay is running \| pend")
+        self.assertEqual(others, [f"lease: {remedy('no_relay')}",
+                                  f"paused: {remedy('paused')}"])
+
+    def test_check_has_the_remedies_of_the_table(self):
+        """The state file is edited, so that the relay has every problem."""
+        relay = self.relay(self.broker().port)
+        self.becomes()
+        now = int(time.clock_gettime(time.CLOCK_BOOTTIME))
+        names = re.findall(r"X\((\w+), \w+, (?:WARNING|CRITICAL),",
+                           pages.read("include/postbag/stats.h"))
+        self.rewrite_state(relay, **dict.fromkeys(names, f"1 {now}"))
+        findings = json.loads(self.check("-o", "json").out)["findings"]
+        self.assertEqual({one["check"]: one["remedy"] for one in findings},
+                         {name: remedy(name) for name in names})
+
+    def test_every_remedy_fits_and_has_only_commands_that_exist(self):
+        room = re.search(r"REMEDY_TEXT_BYTES = (\d+)",
+                         pages.read("src/cli/state/remedies.h"))[1]
+        for name, row in remedies.TABLE.items():
+            with self.subTest(name):
+                self.assertLess(len(remedy(name).encode()), int(room))
+                self.assertNotIn("|", remedy(name))
+                for verb, rest in re.findall("`postbag ([a-z ]+) (.*?)`",
+                                             row.gateway):
+                    text = self.ok(*verb.split(), "--help")
+                    self.assertIn(f"Usage: postbag {verb} ", text)
+                    for flag in re.findall(r"--[\w-]+", rest):
+                        self.assertIn(flag, text)
 
     def test_check_of_damage_is_critical(self):
         self.spoil_table("outbox_cursor")

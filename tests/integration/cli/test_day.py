@@ -48,6 +48,8 @@ class Run:
     def __init__(self, output):
         self.checks, self.health, self.topics = [], [], []
         for line in output.splitlines():
+            if not line[0].isdigit():  # a remedy of the check before
+                continue
             second, topic, text = line.split(" ", 2)
             if topic == "check":
                 self.checks.append((int(second), text))

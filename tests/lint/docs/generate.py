@@ -14,6 +14,7 @@ A part runs from one of these lines to the next <!-- end -->:
     <!-- metrics backend -->       the metrics that a worker serves
     <!-- errors -->                the library's error codes
     <!-- send-codes -->            the exit codes of `postbag-backend send`
+    <!-- remedies GROUP -->        these rows of the back end's remedies.ini
 """
 import collections
 import contextlib
@@ -31,7 +32,7 @@ import pages  # noqa: E402
 from option_rows import output  # noqa: E402
 
 sys.path.append(os.path.join(pages.ROOT, "port/backend"))
-from postbag_backend import counters  # noqa: E402
+from postbag_backend import counters, remedies  # noqa: E402
 from postbag_backend.cli import arguments, queueing  # noqa: E402
 from postbag_backend.db import sqlite  # noqa: E402
 from postbag_backend.store import schema  # noqa: E402
@@ -39,7 +40,7 @@ from postbag_backend.web import site  # noqa: E402
 
 PART = re.compile(
     r"^(<!-- (include|options|commands|metrics|errors|send-codes"
-    r"|backend-commands) (.*?)-->\n).*?^(?=<!-- end -->)",
+    r"|backend-commands|remedies) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
 # If this many commands or more have the same flag, the page describes that
 # flag only once, under "Shared flags".
@@ -169,6 +170,37 @@ def send_codes():
         for state, code in queueing.EXIT_CODES.items() if code != 0))
 
 
+def sentences(*texts):
+    return " ".join(filter(None, texts))
+
+
+def remedy_rows(page, group):
+    """Returns a table of the group's remedies, with links that suit `page`."""
+    def link(found):
+        path, mark, anchor = f"docs/{found[2]}".partition("#")
+        path = ("" if path == page
+                else os.path.relpath(path, os.path.dirname(page)))
+        return f"[{found[1]}]({path}{mark}{anchor})"
+
+    def name(row):
+        return sentences(f"`{row.shown_as or row.name}`",
+                         row.event and f"({row.event})")
+
+    def on_server(row):
+        return sentences(row.meaning, row.remedy, row.server, row.note)
+
+    rows = [row for row in remedies.read(link).values() if row.group == group]
+    if group == "alarms":
+        return table(("Warning text", "Cause and remedy"),
+                     *((row.text, on_server(row)) for row in rows))
+    if group in ("server", "settings"):
+        return table(("Problem" if group == "server" else "Cause", "Remedy"),
+                     *((name(row), on_server(row)) for row in rows))
+    return table(("Problem", "Text", "Remedy"), *(
+        (name(row), row.text, sentences(row.remedy, row.gateway, row.note))
+        for row in rows))
+
+
 def generated(postbag):
     """Maps the path of each Markdown page to its text with the generated parts
     renewed."""
@@ -180,10 +212,13 @@ def generated(postbag):
                   lambda words: backend_flags.reference(arguments.parse),
               "metrics": lambda words: metrics(postbag, *words),
               "errors": lambda words: errors(),
-              "send-codes": lambda words: send_codes()}
-    texts = {path: PART.sub(
-        lambda part: part[1] + makers[part[2]](part[3].split()),
-        pages.read(path)) for path in pages.files(".md")}
+              "send-codes": lambda words: send_codes(),
+              "remedies": lambda words: remedy_rows(path, *words)}
+    texts = {}
+    for path in pages.files(".md"):
+        texts[path] = PART.sub(
+            lambda part: part[1] + makers[part[2]](part[3].split()),
+            pages.read(path))
     if unplaced:
         raise ValueError(f"add {', '.join(unplaced)} to an"
                          " <!-- options --> line of docs/configuration.md")

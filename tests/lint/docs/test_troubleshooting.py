@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Checks that the troubleshooting page lists each problem that the programs
-can report, and that each text quoted on the page occurs in their source."""
+"""Checks that each problem and alarm that the programs can report has a row in
+the table of remedies, and that each text quoted on the troubleshooting pages
+occurs in their source."""
 import ast
 import os
 import re
@@ -15,6 +16,7 @@ from postbag_backend import remedies  # noqa: E402
 PAGE = (pages.read("docs/troubleshooting.md")
         + pages.read("docs/backend/troubleshooting.md"))
 BACKEND = "port/backend/postbag_backend/"
+HEADER = pages.read("include/postbag/stats.h")
 VARIES = "…"
 C_TOKEN = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|'''
                      r'''((?:"(?:\\.|[^"\\])*"[\s\\]*)+)''', re.DOTALL)
@@ -40,14 +42,6 @@ def python_texts(node):
             yield from python_texts(child)
 
 
-def definition(path, name):
-    """The syntax tree of a function or a constant of the back end."""
-    found, = [node for node in ast.parse(pages.read(BACKEND + path)).body
-              if name == getattr(node, "name", None)
-              or name in [each.id for each in getattr(node, "targets", [])]]
-    return found
-
-
 def rows(head):
     """Yields the rows of the page's tables whose first column has the heading
     `head`. Each row is a dict from column heading to cell."""
@@ -70,29 +64,72 @@ def occurs(quote, text):
     return re.search(pattern, text) is not None
 
 
-def problems_of_check():
-    header = pages.read("include/postbag/stats.h")
-    return {*re.findall(r"X\((\w+), \w+, (?:WARNING|CRITICAL),", header),
-            *re.findall(r"X\((\w+), \d[^,]*, \d", header),
-            *re.findall(r'\bfind\(&?c,[^;"]*"(\w+)",',
-                        pages.read("src/cli/cmd/check.c"))}
+def found(pattern, *paths):
+    return {name for path in paths
+            for name in re.findall(pattern, pages.read(path))}
 
 
-def problems_of_the_back_end():
-    return {*remedies.PROBLEMS,
-            *re.findall(r"(?:THEN|ELSE) '(\w+) '",
-                        pages.read(BACKEND + "store/additions.sql")),
-            *re.findall(r"(?:THEN|ELSE) ' (\w+)'",
-                        pages.read(BACKEND + "store/status_view.py"))}
+def names(*groups):
+    return {name for name, row in remedies.TABLE.items()
+            if row.group in groups}
 
 
 class Troubleshooting(unittest.TestCase):
     maxDiff = None
 
-    def test_page_lists_exactly_the_problems_that_the_programs_report(self):
+    def test_table_has_exactly_the_problems_of_a_gateway(self):
+        self.assertEqual(
+            names("relay", "messages", "storage", "commands", "forwarding"), {
+                *re.findall(r"X\((\w+), \w+, (?:WARNING|CRITICAL),", HEADER),
+                *re.findall(r"X\((\w+), \d[^,]*, \d", HEADER),
+                *found(r'\bfind\(&?c,[^;"]*"(\w+)",', "src/cli/cmd/check.c")})
+
+    def test_table_has_exactly_the_problems_that_the_back_end_adds(self):
+        self.assertEqual(names("server") & remedies.PROBLEMS.keys(), {
+            *found(r"(?:THEN|ELSE) '(\w+) '",
+                   *pages.files(".sql", folder=BACKEND)),
+            *found(r"(?:THEN|ELSE) ' (\w+)'",
+                   BACKEND + "store/status_view.py")})
+
+    def test_table_has_exactly_the_alarms_of_the_back_end(self):
+        self.assertEqual(names("alarms"), {
+            ast.literal_eval(node.args[0])
+            for path in pages.files(".py", folder=BACKEND)
+            for node in ast.walk(ast.parse(pages.read(path)))
+            if isinstance(node, ast.Call)
+            and ast.unparse(node.func).split(".")[-1] == "Alarm"})
+
+    def test_table_has_exactly_the_causes_of_differing_settings(self):
+        self.assertEqual(names("settings"), {
+            f"settings_{cause}" for cause in found(
+                r'_differ\(now_ms, "(\w+)"', BACKEND + "settings/state.py")})
+
+    def test_pages_have_each_row_of_the_table(self):
         self.assertCountEqual(
-            [row["Problem"].strip("`") for row in rows("Problem")],
-            problems_of_check() | problems_of_the_back_end())
+            re.findall(r"<!-- remedies (\w+) -->", PAGE),
+            {row.group for row in remedies.TABLE.values()})
+
+    def test_events_last_as_long_as_a_relay_reports_them(self):
+        def seconds(kind):
+            return int(re.search(rf"POSTBAG_{kind}_RECENT_S (\d+)", HEADER)[1])
+
+        losses = re.findall(r"X\((\w+)\)", HEADER)
+        for name, kind in re.findall(
+                r"X\((\w+), (\w+), (?:WARNING|CRITICAL),", HEADER):
+            with self.subTest(name):
+                self.assertEqual(
+                    remedies.TABLE[name].event,
+                    "" if kind == "STATE"
+                    else f"{seconds('LOSS') // 3600} hours" if name in losses
+                    else f"{seconds('PROBLEM') // 60} minutes")
+
+    def test_commands_stand_only_where_the_reader_can_run_them(self):
+        for name, row in remedies.TABLE.items():
+            with self.subTest(name):
+                self.assertNotRegex(row.meaning + row.remedy,
+                                    "`postbag(-backend)? ")
+                self.assertNotIn("`postbag-backend ", row.gateway)
+                self.assertNotIn("`postbag ", row.server)
 
     def test_fixed_texts_of_problems_are_quoted_whole(self):
         texts = c_texts("include/postbag/stats.h")
@@ -100,26 +137,6 @@ class Troubleshooting(unittest.TestCase):
             [quote for quote in quotes("Problem") if quote[0].isupper()
              and quote not in texts
              and any(text.startswith(quote) for text in texts)], [])
-
-    def test_each_cause_of_differing_settings_has_a_row(self):
-        self.assertCountEqual(
-            [row["Cause"].strip("`") for row in rows("Cause")],
-            re.findall(r'_differ\(now_ms, "(\w+)"',
-                       pages.read(BACKEND + "settings/state.py")))
-
-    def test_each_warning_about_workers_and_pushers_has_a_row(self):
-        """Ignores source strings of fewer than four words, because they are
-        keys or only fragments of a warning."""
-        warnings = [text for place in (
-            ("store/consumers.py", "problems"), ("push/state.py", "problems"),
-            ("push/state.py", "NOTHING_STORED"),
-            ("worker/refusals.py", "Refusals"))
-            for text in python_texts(definition(*place))
-            if len(re.findall(r"\w+", text)) >= 4]
-        quoted = quotes("Warning text")
-        self.assertTrue(warnings)
-        self.assertEqual([text for text in warnings if not any(
-            occurs(quote, text) for quote in quoted)], [])
 
     def test_each_quoted_text_is_in_a_string_of_the_product(self):
         source = "\n".join([
