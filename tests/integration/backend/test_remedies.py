@@ -13,7 +13,7 @@ import backend  # noqa: F401
 import rig
 import scene
 import test_command
-from postbag_backend import remedies
+from postbag_backend import remedies, report
 from postbag_backend.cli import arguments
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.store import schema
@@ -67,7 +67,8 @@ class Status(test_command.Case):
         for names in ("*",), ("a;b",), ("--yes",), ("a`b`",), ("a", "b"):
             for name in names:
                 self.report(name, "dead")
-            self.assertIn("requeue NAME`", self.status().stderr)
+            line, = report.advice(report.fleet(self.db, 9))
+            self.assertIn("requeue NAME`", line)
             for name in names:
                 self.report(name)
 
