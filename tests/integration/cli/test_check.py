@@ -143,8 +143,9 @@ class Check(RelayCase):
         self.ok("dest", "add", self.db, "second")
         self.ok("pause", self.db)
         first, *others = self.check().out.splitlines()
-        self.assertRegex(first, r"^POSTBAG CRITICAL: main: no relay is running;"
-                         r" main: paused; second: no relay is running \| pend")
+        self.assertRegex(
+            first, r"^POSTBAG CRITICAL: main: no relay is running;"
+            r" main: paused; second: no relay is running \| pending=")
         self.assertEqual(others, [f"lease: {remedy('no_relay')}",
                                   f"paused: {remedy('paused')}"])
 
