@@ -23,8 +23,9 @@ class Backlog(SqliteDatabase):
 
     def start_consumer(self):
         self.keep(rig.Process(self.folder, "consumer", [
-            PYTHON, "-B", self.CONSUMER, "127.0.0.1", str(self.server.port),
-            "consumer", "#", self.place()]))
+            PYTHON, "-B", os.path.join(proof.BACKEND, "consumer_sqlite.py"),
+            "127.0.0.1", str(self.server.port), "consumer", "#", self.place(),
+            self.MQTT_VERSION]))
         rig.wait_for(lambda: self.sql("SELECT count(*) FROM sqlite_schema"
                                       " WHERE name = 'reading'") == [1],
                      "the consumer's tables")
@@ -91,7 +92,7 @@ class Backlog(SqliteDatabase):
 
 
 class Nats(Backlog, routes.Case):
-    CONSUMER = os.path.join(rig.HERE, "v3_consumer.py")
+    MQTT_VERSION = "3.1.1"
 
     def test_backlog_and_command_take_effect_once_through_nats(self):
         self.server = self.keep(servers.Nats(self.folder))
@@ -101,7 +102,7 @@ class Nats(Backlog, routes.Case):
 
 
 class Nginx(Backlog, routes.Case):
-    CONSUMER = os.path.join(proof.BACKEND, "consumer_sqlite.py")
+    MQTT_VERSION = "5"
 
     def start(self, lines=""):
         """Starts mosquitto behind nginx. Returns the relay's options for

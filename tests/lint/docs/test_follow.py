@@ -95,6 +95,69 @@ class Short(Guide):
                 self.assertAlmostEqual(small / size, small_factor, delta=0.06)
 
 
+class OwnServer(Guide):
+    """Follows the page, and then troubles its subscriber."""
+
+    def rows(self, query):
+        with contextlib.closing(sqlite3.connect(self.path("sales.db"))) as db:
+            return db.execute(query).fetchall()
+
+    def check(self, version):
+        if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt"],
+                          check=False).returncode != 0:
+            self.skipTest("not installed: python3-paho-mqtt")
+        reader = Reader(self.folder, harness.POSTBAG, {
+            "version=5": f"version={version}",
+            "--config gateway.ini 2>": "--config quick.ini 2>"})
+        self.addCleanup(reader.close)
+        text = pages.read("docs/guides/own-server.md")
+        start, = re.findall(r"/usr/bin/python3 sales.py.*", text)
+        # The relay must neither wait before it connects, nor outrun the
+        # subscriber, because a resend takes a minute.
+        reader.follow(text.replace("kill $relay $sales $broker\n", "").replace(
+            "postbag relay --config", "cat broker.log  # SUBACK to sales\n"
+            "grep -v ^start_jitter gateway.ini >quick.ini\n"
+            "postbag relay --config"))
+        protocol = "p5" if version == "5" else "p2"
+        reader.until("cat broker.log", f"as sales ({protocol}, c0")
+
+        # A commit fails, so the subscriber must end without a PUBACK.
+        put = "postbag put gateway.db gw/gw1/evt/sale -m '{}'".format
+        reader.run("sqlite3 sales.db 'ALTER TABLE sale RENAME TO away'")
+        reader.run(put('{"cents":1}'))
+        reader.until("cat sales.log", "no such table: sale")
+        reader.run("! wait $sales")
+        reader.run("sqlite3 sales.db 'ALTER TABLE away RENAME TO sale'")
+
+        # The broker keeps these for the absent subscriber.
+        bad = ("[]", "null", '{"cents":1e999}', '{"cents":true}',
+               f'{{"cents":{10**30}}}', "[" * 5000)
+        for payload in bad:
+            reader.run(put(payload))
+        publish = "mosquitto_pub -p 18830 -q 1 -t gw/gw1/evt/sale -m '{}'".format
+        repeated = json.dumps({"specversion": "1.0", "source": "/gateways/gw1",
+                               "id": "a", "data": {"cents": 20}})
+        for payload in repeated, "no envelope", repeated:
+            reader.run(publish(payload))
+        reader.run(put('{"cents":3000}'))
+        reader.run(start)
+        reader.until("sqlite3 sales.db 'SELECT max(cents) FROM sale'", "3000")
+        self.assertEqual(self.rows("SELECT cents FROM sale ORDER BY 1"),
+                         [(1,), (20,), (450,), (3000,)])
+        self.assertEqual(self.rows("SELECT count(*) FROM bad"),
+                         [(len(bad) + 1,)])
+        self.assertEqual(
+            re.findall("malformed.*", Path(self.path("sales.log")).read_text()),
+            ["malformed gw/gw1/evt/sale: no CloudEvents envelope"])
+        reader.until("postbag status --config gateway.ini", "unconfirmed 0")
+
+    def test_subscriber_applies_each_sale_once_on_mqtt_5(self):
+        self.check("5")
+
+    def test_subscriber_applies_each_sale_once_on_mqtt_3_1_1(self):
+        self.check("3.1.1")
+
+
 class Long(Guide):
     def test_commands_of_the_c_guide_work(self):
         """The C guide clones Postbag's repository.  A clone of the real one

@@ -21,8 +21,8 @@ MAX_PAGE_BYTES = 36_000
 # The most words that each reader of the README's "What to read" must read.
 MAX_WORDS = {"New C product": 14_000, "Existing C firmware": 15_500,
              "Python or Node gateway": 13_750}
-# The server's pages come on top of those of a gateway.
-MAX_SERVER_WORDS = 12_500
+# A server's pages come on top of those of a gateway.
+MAX_SERVER_WORDS = {"Our back end": 12_500, "Your own server": 1_750}
 READ_BY_ALL = {"docs/concepts.md", "docs/commands.md", "docs/caveats.md",
                "docs/guides/disk.md"}
 MAX_CHANGELOG_BYTES = 8_000
@@ -81,8 +81,9 @@ class Pages(harness.CliTest):
         rows = dict(pages.table(PAGES["README.md"], "Your case")[1:])
         common, _ = pages.section(PAGES["README.md"],
                                   "## What to read").split("| Your case")
-        server = words_of(rows.pop("The server"))
-        self.assertLessEqual(sum(server.values()), MAX_SERVER_WORDS, server)
+        for server, most in MAX_SERVER_WORDS.items():
+            words = words_of(rows.pop(server))
+            self.assertLessEqual(sum(words.values()), most, words)
         self.assertCountEqual(rows, MAX_WORDS)
         for reader, links in rows.items():
             words = words_of(f"[](README.md) {common} {links}")

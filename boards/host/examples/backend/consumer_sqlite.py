@@ -2,12 +2,15 @@
 # SPDX-License-Identifier: MIT
 """A consumer that applies each message once, with paho-mqtt and SQLite.
 
-    consumer_sqlite.py HOST PORT CLIENT_ID TOPIC_FILTER DATABASE
+    consumer_sqlite.py HOST PORT CLIENT_ID TOPIC_FILTER DATABASE [MQTT_VERSION]
+
+MQTT_VERSION is 5, which is the default, or 3.1.1.
 """
 import json
 import os
 import sqlite3
 import sys
+from collections.abc import Callable
 
 import postbag_events
 from postbag_wire import Event, Question
@@ -74,7 +77,10 @@ def note_version(db: sqlite3.Connection, event: Event) -> str | None:
 
 
 class SqliteStore:
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str,
+                 apply: Callable[[sqlite3.Connection, Event], None]) -> None:
+        self.apply = apply
+        os.umask(os.umask(0o077) | 0o027)  # Other users must not read the data.
         self.db = sqlite3.connect(path, timeout=30, isolation_level=None)
         self.db.executescript(TABLES)
         # The last commit of a killed process may not be on the disk yet. Sync
@@ -94,7 +100,7 @@ class SqliteStore:
                               " ON CONFLICT DO NOTHING",
                               (event.source, event.id)).rowcount:
                 return f"duplicate {event.id}"
-            effect(db, event)
+            self.apply(db, event)
             return note_version(db, event)
 
     def answer(self, question: Question) -> list[int]:
@@ -113,13 +119,12 @@ class SqliteStore:
 
 
 def main(host: str, port: str, client_id: str, topic_filter: str,
-         path: str) -> None:
-    os.umask(os.umask(0o077) | 0o027)  # Other users must not read the data.
-    postbag_events.run(SqliteStore(path), host, int(port), client_id,
-                       topic_filter)
+         path: str, mqtt_version: str = "5") -> None:
+    postbag_events.run(SqliteStore(path, effect), host, int(port), client_id,
+                       topic_filter, mqtt_version)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 6:
+    if len(sys.argv) not in (6, 7):
         sys.exit(__doc__)
     main(*sys.argv[1:])

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The MQTT side of the Python consumers, for paho-mqtt 1.6 and 2.
+"""The MQTT side of the Python consumers, for MQTT 5 and 3.1.1, and for
+paho-mqtt 1.6 and 2.
 
 It acknowledges a message after the store has committed it, and answers the
 gateways' receipt questions.
@@ -79,14 +80,15 @@ def read_string(buffer: bytes, maxlen: int) -> tuple[str, int]:
     return buffer[2:end].decode(), end
 
 
-def exit_if_refused(reason: Any) -> None:
-    if reason.value >= 0x80:
+def exit_unless(is_accepted: bool, reason: Any) -> None:
+    if not is_accepted:
         sys.exit(f"the broker refuses: {reason}")
 
 
 def new_client(**options: Any) -> Any:
     """The callbacks of paho-mqtt 2 take the same arguments as those of 1.6 do
-    with MQTT 5."""
+    with MQTT 5. With 3.1.1, version 1.6 passes no properties, and passes each
+    reason as a number."""
     versions = getattr(mqtt, "CallbackAPIVersion", None)
     if versions is not None:
         options["callback_api_version"] = versions.VERSION2
@@ -94,26 +96,40 @@ def new_client(**options: Any) -> Any:
 
 
 def run(store: Store, host: str, port: int, client_id: str,
-        topic_filter: str) -> None:
+        topic_filter: str, mqtt_version: str = "5") -> None:
     """Never returns. An error of the store ends the process before the
     message is acknowledged."""
     paho.mqtt.properties.readUTF = read_string
-    client = new_client(client_id=client_id, protocol=mqtt.MQTTv5)
+    # A worker has no session: the broker would keep giving an absent worker
+    # its share. Receipts recover what a worker loses.
+    is_worker = topic_filter.startswith("$share/")
+    if mqtt_version == "5":
+        client = new_client(client_id=client_id, protocol=mqtt.MQTTv5)
+        expiry = paho.mqtt.properties.Properties(PacketTypes.CONNECT)
+        expiry.SessionExpiryInterval = 0 if is_worker else SESSION_S
+        session = {"clean_start": is_worker, "properties": expiry}
+    elif mqtt_version == "3.1.1":
+        client = new_client(client_id=client_id, protocol=mqtt.MQTTv311,
+                            clean_session=is_worker)
+        session = {}
+    else:
+        sys.exit(f"the MQTT version must be 5 or 3.1.1, not {mqtt_version}")
     received = itertools.count()
 
     def on_connect(client: Any, _data: Any, _flags: Any, reason: Any,
-                   _properties: Any) -> None:
-        exit_if_refused(reason)
+                   _properties: Any = None) -> None:
+        exit_unless(reason == 0, reason)
         # An answer must not wait for the TCP acknowledgement of a PUBACK.
         client.socket().setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client.subscribe(topic_filter, qos=1)
 
     def on_subscribe(_client: Any, _data: Any, _mid: int, reasons: Any,
-                     _properties: Any) -> None:
-        exit_if_refused(reasons[0])
+                     _properties: Any = None) -> None:
+        exit_unless(reasons[0] == 1, reasons[0])  # QoS 1 is granted
 
     def on_message(_client: Any, _data: Any, message: Any) -> None:
-        properties = dict(getattr(message.properties, "UserProperty", ()))
+        properties = dict(getattr(getattr(message, "properties", None),
+                                  "UserProperty", ()))
         try:
             payloads = unpack(properties, message.payload)
         except ValueError as error:
@@ -129,11 +145,6 @@ def run(store: Store, host: str, port: int, client_id: str,
     # The PUBACK is sent when this returns, so do not hand the work to a queue
     # or to another thread.
     client.on_message = on_message
-    # A worker has no session: the broker would keep giving an absent worker
-    # its share. Receipts recover what a worker loses.
-    is_worker = topic_filter.startswith("$share/")
-    session = paho.mqtt.properties.Properties(PacketTypes.CONNECT)
-    session.SessionExpiryInterval = 0 if is_worker else SESSION_S
     client.reconnect_delay_set(max_delay=10)
-    client.connect(host, port, clean_start=is_worker, properties=session)
+    client.connect(host, port, **session)
     client.loop_forever()

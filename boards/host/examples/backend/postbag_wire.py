@@ -30,6 +30,7 @@ MEMBER = re.compile(r'\s*[{,]\s*("(?:[^"\\]|\\.)*")\s*:\s*')
 
 @dataclass(frozen=True)
 class Event:
+    topic: str
     source: str
     id: str
     stream: str | None
@@ -110,9 +111,10 @@ def split_array(body: bytes) -> Iterator[bytes]:
 
 def decode(topic: str, properties: dict[str, str],
            payload: bytes) -> Event | Question | None:
-    """None is a consumer's answer. Raises ValueError for anything invalid."""
+    """None is a consumer's answer or a gateway's health report. Raises
+    ValueError for anything invalid."""
     if "specversion" in properties or "id" in properties:
-        return read_event(properties, payload)
+        return read_event(topic, properties, payload)
     try:
         document = payload.decode()
         members = json.loads(document, parse_int=read_integer)
@@ -121,9 +123,11 @@ def decode(topic: str, properties: dict[str, str],
     if not isinstance(members, dict):
         raise ValueError("no CloudEvents envelope")
     if "specversion" in members:
-        return read_event(members, read_data(members, document))
+        return read_event(topic, members, read_data(members, document))
     level = topic.rpartition("/")[2]
     if level == "answer" and {"nonce", "have"} <= members.keys():
+        return None
+    if level == "health" and "state" in members:
         return None
     if level != "ask" or not {"nonce", "ask"} <= members.keys():
         raise ValueError("no CloudEvents envelope")
@@ -156,7 +160,7 @@ def integer(value: object, name: str, least: int) -> int:
     return value
 
 
-def read_event(attributes: dict[str, Any], payload: bytes) -> Event:
+def read_event(topic: str, attributes: dict[str, Any], payload: bytes) -> Event:
     key, time = attributes.get("partitionkey"), attributes.get("time")
     version = attributes.get("keyversion")
     if version is not None:
@@ -167,6 +171,7 @@ def read_event(attributes: dict[str, Any], payload: bytes) -> Event:
     sequence = re.fullmatch(r"([0-9a-f]{32})-([0-9]{20})",
                             str(attributes.get("sequence")))
     return Event(
+        topic=topic,
         source=short_text(attributes.get("source"), "source"),
         id=short_text(attributes.get("id"), "id"),
         stream=sequence[1] if sequence else None,

@@ -224,8 +224,8 @@ function unpack({ properties, payload }) {
   return messages;
 }
 
-// Returns { event }, { question }, or {} for a consumer's answer.  Throws for
-// anything invalid.
+// Returns { event }, { question }, or {} for a consumer's answer or a gateway's
+// health report.  Throws for anything invalid.
 function decode({ topic, properties, payload }) {
   const attributes = properties?.userProperties ?? {};
   if ("specversion" in attributes || "id" in attributes)
@@ -236,6 +236,8 @@ function decode({ topic, properties, payload }) {
     return { event: readEvent(members, readData(members, document)) };
   const level = topic.split("/").at(-1);
   if (level === "answer" && "nonce" in members && "have" in members)
+    return {};
+  if (level === "health" && "state" in members)
     return {};
   if (level !== "ask" || !("nonce" in members && "ask" in members))
     throw new Error("no CloudEvents envelope");
