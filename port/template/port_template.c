@@ -4,8 +4,36 @@
  * The file compiles unchanged, but the unfilled functions return POSTBAG_EIO,
  * so that postbag_open fails instead of starting a faulty relay.
  *
- * postbag/port.h is the contract, and docs/porting.md has the checklist.  It is
- * best to fill in the functions of this file from top to bottom.
+ * postbag/port.h is the contract.  It is best to fill in the functions of this
+ * file from top to bottom.  SQLite must be thread-safe, and its VFS must let
+ * connections share a WAL.
+ *
+ * Checklist.  When the port passes its tests, review these points by hand:
+ *
+ * - `wall_ms`, `mono_us`, `boot_id`: mono_us keeps counting during suspend.
+ *   Otherwise two relays can hold one lease.
+ * - `random`, `uuid`: They wait for entropy at boot.  Otherwise gateways can
+ *   generate equal ids.
+ * - `wake_new`, `wake_free`, `wake`, `wait`, `gate_new`, `gate_free`,
+ *   `gate_enter`, `gate_leave`: No timeout uses the wall clock.
+ * - `thread_start`, `thread_join`, `in_handler`: No thread runs at idle priority,
+ *   because it may hold the write lock.
+ * - `lock_file`, `unlock_file`: The lock also excludes the same process, which
+ *   F_SETLK does not.
+ * - `wake_watch`, `file_id`, `file_size`: They never open the file, because
+ *   closing it drops SQLite's locks.
+ * - `at_thread_exit`, `defer_cancel`, `test_cancel`: They work on threads that the
+ *   application has created.
+ * - `create_file`: It leaves an existing file alone, and does not open it.
+ * - `claim_locks`: It changes the locks of no other database, and calls any hook
+ *   that SQLite already has.
+ * - `inherit_access`, `make_directory`, `resize_spare`, `prepare_shm`: They follow
+ *   no symlink.
+ * - `replace_file`, `read_file`, `machine_id`, `storage_check`, `reserve_pages`,
+ *   `room`: A full disk or a missing file is not reported as POSTBAG_EIO.
+ * - `deflate`, `is_copy_on_write`, `is_clock_unsynced`, `is_clock_presumed`,
+ *   `process_id`, `guard_new`, `guard_check`, `guard_free`, `hook`: They need
+ *   nothing beyond port.h.
  *
  * FILL: describe this port's state, its callers and their threads.
  */

@@ -103,13 +103,13 @@ class Prometheus(rig.Case):
         self.assertIn("_total", promtool(
             "check", "metrics", text=text.replace("put_total", "put")))
 
-    def test_each_alert_has_a_test_and_stands_in_the_runbook(self):
+    def test_each_alert_has_a_test_and_names_its_problem(self):
         self.assertEqual(promtool("test", "rules", TESTS), "")
         alerts = re.findall(r"alert: (\w+)", pages.read(RULES))
         self.assertEqual(re.findall(r"alertname: (\w+)", pages.read(TESTS)),
                          alerts)
-        guide = pages.read("docs/guides/monitoring.md")
-        self.assertEqual(re.findall(r"(?m)^\| `(Postbag\w+)`", guide), alerts)
+        self.assertEqual(re.findall(r"alert: (\w+)\n(?:.+\n)+? +problem: ",
+                                    pages.read(RULES)), alerts)
 
 
 if __name__ == "__main__":

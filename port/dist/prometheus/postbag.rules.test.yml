@@ -15,6 +15,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: A message has been waiting for more than 15 minutes
+              problem: age, paused
 
   - interval: 1m
     input_series:
@@ -29,6 +30,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: The consumer has not confirmed a message 15 minutes after the question
+              problem: unconfirmed
 
   - interval: 1m
     input_series:
@@ -45,6 +47,7 @@ tests:
           - exp_labels: {db: bad, consumer: a, severity: warning}
             exp_annotations:
               summary: A command has been due for more than 15 minutes
+              problem: command_age
 
   - interval: 1m
     input_series:
@@ -73,6 +76,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: The backlog is growing although the relay is connected
+              problem: None; see "The backlog is slow" in docs/troubleshooting.md
 
   - interval: 1m
     input_series:
@@ -87,6 +91,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: Messages are dead and no longer retried; see postbag dead ls
+              problem: dead
 
   - interval: 1m
     input_series:
@@ -115,6 +120,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: Commands are dead and no longer retried; see postbag inbox ls
+              problem: inbox
 
   - interval: 1m
     input_series:
@@ -135,9 +141,11 @@ tests:
           - exp_labels: {job: j, instance: dead, severity: critical}
             exp_annotations:
               summary: The relay is not connected to the broker, or is not running
+              problem: connection, lease
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
               summary: The relay is not connected to the broker, or is not running
+              problem: connection, lease
 
   - interval: 1m
     input_series:
@@ -152,6 +160,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: The WAL exceeds 16 MiB because checkpoints are not completing
+              problem: wal
 
   - interval: 1m
     input_series:
@@ -166,6 +175,7 @@ tests:
           - exp_labels: {db: bad, severity: info}
             exp_annotations:
               summary: A relay crashed or hung, and another took over its lease
+              problem: lease
 
   - interval: 1m
     input_series:
@@ -180,6 +190,7 @@ tests:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
               summary: The outbox is at least 80% full; new messages may be refused
+              problem: pressure
 
   - interval: 1m
     input_series:
@@ -194,6 +205,7 @@ tests:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
               summary: The database is locked, full, failing or damaged
+              problem: stalled, database
 
   - interval: 1m
     input_series:
@@ -208,6 +220,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: The metrics are more than 10 minutes old, or the device clock is wrong
+              problem: None; the job for postbag metrics has stopped, or the clock is wrong
 
   - interval: 1m
     input_series:
@@ -236,6 +249,7 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: The relay's state file is missing, so outages are not detected
+              problem: connection
 
   - interval: 1m
     input_series:
@@ -250,6 +264,7 @@ tests:
           - exp_labels: {db: bad, problem: qos0_lost, severity: critical}
             exp_annotations:
               summary: Messages or commands are lost or refused; see postbag check
+              problem: qos0_lost
 
   - interval: 1m
     input_series:
@@ -264,6 +279,7 @@ tests:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
               summary: The relay is connected but not subscribed, so no commands arrive
+              problem: inbound
 
   - interval: 1m
     input_series:
@@ -280,3 +296,4 @@ tests:
           - exp_labels: {db: bad, dest: main, severity: warning}
             exp_annotations:
               summary: The gateway's certificate expires soon or has expired
+              problem: certificate

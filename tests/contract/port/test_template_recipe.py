@@ -28,7 +28,8 @@ def renamed(name):
 class Recipe(unittest.TestCase):
     def test_template_and_checklist_name_each_function_of_the_port(self):
         table = renamed("port_template.c").split("- The table -")[1]
-        checklist = GUIDE.split("\n## Checklist\n")[1].split("\n## ")[0]
+        checklist = renamed("port_template.c").split("Checklist.")[1].split(
+            "*/")[0]
         self.assertIn("mono_us", MEMBERS)
         self.assertEqual([name for name in MEMBERS if not re.search(
             rf"^ +\.?{name}\b", table, re.M)], [], "not in the template")
