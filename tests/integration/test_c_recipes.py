@@ -17,7 +17,7 @@ from test_pasted import ANSWERED, GUIDE, LINK, WithBackEnd
 RECIPES = ((GUIDE, "## Send an alarm"),
            ("docs/rare-cases.md", "### Reboot after a reply"),
            ("docs/guides/cellular.md", "## A gateway that sleeps"),
-           (GUIDE, "### A watchdog"))
+           ("docs/guides/c-product.md", "## A watchdog"))
 READING = "gw/gw1/data/level"
 
 

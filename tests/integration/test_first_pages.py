@@ -112,7 +112,8 @@ class Live(Case):
         local = self.broker(name="local")
         self.start_relay(
             "[consumer commands]\nfilter = gw/gw1/cmd/#\n" + pages.edited(
-                pages.only_block(PYTHON, "## Live values", "ini"),
+                pages.only_block("docs/guides/live.md",
+                                 "## From Python, Node or SQL", "ini"),
                 uri=local.uri()))
         dashboard = self.subscriber(self.server, topic="live/#")
 

@@ -19,8 +19,8 @@ PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README_BYTES = 11_000
 MAX_PAGE_BYTES = 36_000
 # The most words that each reader of the README's "What to read" must read.
-MAX_WORDS = {"New C product": 14_000, "Existing C firmware": 15_500,
-             "Python or Node gateway": 13_750}
+MAX_WORDS = {"New C product": 13_250, "Existing C firmware": 13_250,
+             "Python or Node gateway": 13_250}
 # A server's pages come on top of those of a gateway.
 MAX_SERVER_WORDS = {"Our back end": 12_500, "Your own server": 1_750}
 READ_BY_ALL = {"docs/concepts.md", "docs/commands.md", "docs/caveats.md",
