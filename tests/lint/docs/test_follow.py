@@ -134,11 +134,11 @@ class OwnServer(Guide):
                f'{{"cents":{10**30}}}', "[" * 5000)
         for payload in bad:
             reader.run(put(payload))
-        publish = "mosquitto_pub -p 18830 -q 1 -t gw/gw1/evt/sale -m '{}'".format
+        publish = "mosquitto_pub -p 18830 -q 1 -t gw/gw1/evt/sale -m '{}'"
         repeated = json.dumps({"specversion": "1.0", "source": "/gateways/gw1",
                                "id": "a", "data": {"cents": 20}})
         for payload in repeated, "no envelope", repeated:
-            reader.run(publish(payload))
+            reader.run(publish.format(payload))
         reader.run(put('{"cents":3000}'))
         reader.run(start)
         reader.until("sqlite3 sales.db 'SELECT max(cents) FROM sale'", "3000")
@@ -146,8 +146,9 @@ class OwnServer(Guide):
                          [(1,), (20,), (450,), (3000,)])
         self.assertEqual(self.rows("SELECT count(*) FROM bad"),
                          [(len(bad) + 1,)])
+        log = Path(self.path("sales.log")).read_text("utf-8")
         self.assertEqual(
-            re.findall("malformed.*", Path(self.path("sales.log")).read_text()),
+            re.findall("malformed.*", log),
             ["malformed gw/gw1/evt/sale: no CloudEvents envelope"])
         reader.until("postbag status --config gateway.ini", "unconfirmed 0")
 

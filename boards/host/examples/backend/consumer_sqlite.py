@@ -80,7 +80,8 @@ class SqliteStore:
     def __init__(self, path: str,
                  apply: Callable[[sqlite3.Connection, Event], None]) -> None:
         self.apply = apply
-        os.umask(os.umask(0o077) | 0o027)  # Other users must not read the data.
+        # Other users must not read the data.
+        os.umask(os.umask(0o077) | 0o027)
         self.db = sqlite3.connect(path, timeout=30, isolation_level=None)
         self.db.executescript(TABLES)
         # The last commit of a killed process may not be on the disk yet. Sync

@@ -160,7 +160,8 @@ def integer(value: object, name: str, least: int) -> int:
     return value
 
 
-def read_event(topic: str, attributes: dict[str, Any], payload: bytes) -> Event:
+def read_event(topic: str, attributes: dict[str, Any],
+               payload: bytes) -> Event:
     key, time = attributes.get("partitionkey"), attributes.get("time")
     version = attributes.get("keyversion")
     if version is not None:
