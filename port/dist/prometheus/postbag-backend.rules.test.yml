@@ -15,6 +15,7 @@ tests:
           - exp_labels: {job: postbag-backend, instance: bad, severity: critical}
             exp_annotations:
               summary: A worker does not answer
+              problem: worker_dead
 
   - interval: 1m
     input_series:
@@ -29,6 +30,7 @@ tests:
           - exp_labels: {consumer: bad, severity: warning}
             exp_annotations:
               summary: The workers are behind; add some, or speed up the handler or the database
+              problem: behind
 
   - interval: 1m
     input_series:
@@ -41,6 +43,7 @@ tests:
           - exp_labels: {job: postbag-backend, severity: critical}
             exp_annotations:
               summary: A worker does not answer
+              problem: worker_dead
 
   - interval: 1m
     input_series:
@@ -57,6 +60,7 @@ tests:
           - exp_labels: {instance: bad, severity: critical}
             exp_annotations:
               summary: A worker waits for the broker, the database or its handler
+              problem: worker_stalled
 
   - interval: 1m
     input_series:
@@ -73,6 +77,7 @@ tests:
           - exp_labels: {consumer: bad, severity: critical}
             exp_annotations:
               summary: A consumer has no running worker, so receipts wait
+              problem: no_worker
 
   - interval: 1m
     input_series:
@@ -89,6 +94,7 @@ tests:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations:
               summary: Another back end answers receipts, so messages can be lost
+              problem: another_back_end
 
   - interval: 1m
     input_series:
@@ -105,6 +111,7 @@ tests:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations:
               summary: The database lacks messages that it has confirmed
+              problem: lost_confirmed
 
   - interval: 1m
     input_series:
@@ -119,6 +126,7 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: The database may lack messages, if it was restored
+              problem: may_lack
 
   - interval: 1m
     input_series:
@@ -135,6 +143,7 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: Some messages could not be applied
+              problem: dead_letters
 
   - interval: 1m
     input_series:
@@ -151,6 +160,7 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: A command has been waiting for more than an hour
+              problem: None; see "Delays" in docs/backend/troubleshooting.md
 
   - interval: 1m
     input_series:
@@ -173,6 +183,7 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: Most messages are committed more than 15 minutes after their put
+              problem: None; see "Delays" in docs/backend/troubleshooting.md
 
   - interval: 1m
     input_series:
@@ -195,6 +206,7 @@ tests:
           - exp_labels: {job: j, gateway: bad, severity: warning}
             exp_annotations:
               summary: The gateway has been away for 15 minutes
+              problem: away
 
   - interval: 1m
     input_series:
@@ -221,9 +233,11 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: More gateways are away than --limit lets the metrics name
+              problem: away
           - exp_labels: {job: none, severity: warning}
             exp_annotations:
               summary: More gateways are away than --limit lets the metrics name
+              problem: away
 
   - interval: 1m
     input_series:
@@ -238,6 +252,7 @@ tests:
           - exp_labels: {gateway: bad, severity: critical}
             exp_annotations:
               summary: The gateway has a critical problem
+              problem: The one that postbag-backend status names
 
   - interval: 1m
     input_series:
@@ -258,12 +273,14 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: No pusher is running, so its queue grows
+              problem: no_pusher
       - eval_time: 60m
         alertname: PostbagBackendPushLate
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations:
               summary: A message has waited more than 15 minutes for the endpoint
+              problem: None; see "Delays" in docs/backend/troubleshooting.md
 
   - interval: 1m
     input_series:
@@ -282,6 +299,7 @@ tests:
           - exp_labels: {gateway: bad, severity: warning}
             exp_annotations:
               summary: The gateway is online, but its settings differ from the server's
+              problem: settings_differ
 
   - interval: 1m
     input_series:
@@ -296,6 +314,7 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: A gateway's certificate expires soon or has expired
+              problem: certificate
 
   - interval: 1m
     input_series:
@@ -310,6 +329,7 @@ tests:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
               summary: A gateway is in contact, but sends no messages
+              problem: no_messages
 
   - interval: 1m
     input_series:
@@ -338,6 +358,7 @@ tests:
           - exp_labels: {job: bad, severity: critical}
             exp_annotations:
               summary: A large part of the fleet is away
+              problem: away
 
   - interval: 1m
     input_series:
@@ -356,3 +377,4 @@ tests:
           - exp_labels: {job: j, gateway: bad, severity: warning}
             exp_annotations:
               summary: A gateway has lost messages, or its messages are dead or refused
+              problem: limit_drops, dead, refused, recreated, replies_dropped, receipts_expired
