@@ -72,6 +72,13 @@ class Status(test_command.Case):
             for name in names:
                 self.report(name)
 
+    def test_a_narrow_terminal_breaks_no_command(self):
+        self.report("a", "dead")
+        text, = report.advice(report.fleet(self.db, 9), 40)
+        self.assertLessEqual(max(map(len, text.splitlines())), 40)
+        self.assertEqual(re.findall(r"`postbag-backend (.*?)`", text),
+                         ["inspect a", "requeue a", "discard a ID"])
+
     def test_a_problem_of_a_later_release_has_a_remedy(self):
         self.report("a", "future")
         self.assertRegex(self.status().stderr,
