@@ -114,6 +114,14 @@ class Verb:
         self.assertIn("the source 's'; try --source", self.log)
         self.assertEqual(self.states("id5", "--source=s"), [("stored", None)])
 
+    def test_default_source_is_found_with_or_without_percent_encoding(self):
+        name = "zürich:1 #2"
+        for n, ending in enumerate((name, "z%C3%BCrich:1%20%232")):
+            scene.store(self.db, message(n, b"x", name,
+                                         source="/gateways/" + ending))
+            self.assertIn("stored", self.call(name, f"id{n}"))
+        self.call(name, "id1", f"--source=/gateways/{name}", code=3)
+
     def test_uuid_is_found_in_any_spelling(self):
         usual, own = "0190a1b2-0000-7000-8000-00000000000a", "AB" * 16
         scene.store(self.db, message(1, id=usual), message(2, id=own))
