@@ -12,6 +12,7 @@ from unittest import mock
 
 import backend
 import pages
+import psycopg
 import rig
 import workers
 from postbag_backend.cli.verbs import open_database
@@ -69,6 +70,20 @@ class Short(Case):
                                  "check --db.* init")
                 self.assertNotIn("tulip", said)
         self.assertNotIn("New client", self.mosquitto.err())
+
+    def test_run_recover_and_push_still_upgrade_the_tables(self):
+        def recover():
+            self.stderr("recover", "--dismiss=*")
+
+        def push():
+            self.start("push", f"http://127.0.0.1:{self.mosquitto.port}",
+                       "--db", self.url, until="is active")
+        self.call("init", "--db", self.url)
+        for verb in recover, self.worker, push:
+            with psycopg.connect(self.url) as db:
+                db.execute(f"DROP TABLE {schema.NEWEST_TABLE}")
+            verb()
+            self.call("commands", "--db", self.url)
 
     def test_database_that_has_vanished_is_not_created_again(self):
         self.call("init", "--db", "./a?b%20#.db")

@@ -102,7 +102,9 @@ class Content(Case):
     def test_message_with_only_an_id_keeps_it_and_needs_a_receipt(self):
         self.forward(postbag="receipt_topic = r")
         sensor = self.client(self.local, "sensor", None)
-        sensor.send("t", "whole", user([("id", "A-1"), ("source", "/s")]))
+        marks = "source", "specversion", "sequence"
+        for name in marks:
+            sensor.send("t", "whole", user([("id", name), (name, "1.0")]))
         sensor.send("t", EVENT, user([("id", "A-2")]))
         sensor.send("t", "last", user([("id", "A-3")]))
         self.cloud.until("last")
@@ -110,11 +112,11 @@ class Content(Case):
                         if one.topic == "t")
         self.assertEqual([value for name, value in last if name == "id"],
                          ["A-3"])
-        self.assertLessEqual({"source", "sequence"}, dict(last).keys())
+        self.assertLessEqual({*marks, "postbagvia"}, dict(last).keys())
         self.assertEqual([list(dict(each)) for each in whole],
-                         [["id", "source", "postbagvia"],
+                         [*(["id", name, "postbagvia"] for name in marks),
                           ["id", "postbagvia"]])
-        self.wait_for_status(delivered=3, unconfirmed=1)
+        self.wait_for_status(delivered=5, unconfirmed=1)
 
     def test_raw_envelope_adds_no_properties_to_a_forwarded_message(self):
         self.forward(postbag="envelope = raw")

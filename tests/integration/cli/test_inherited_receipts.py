@@ -24,8 +24,9 @@ class Inheritance(RelayCase):
                          [(7 * 86400,)])
 
     def assert_switches_off(self, option: str) -> None:
-        self.relay(self.port, more=f"[postbag]\n{option}\n")
+        relay = self.relay(self.port, more=f"[postbag]\n{option}\n")
         self.wait_for_status(delivered=2, receipts=0)
+        self.assertNotIn("receipts stay on", relay.log_text())
 
     def test_none_switches_receipts_off(self) -> None:
         self.assert_switches_off("receipt_topic = None  # as before")
@@ -35,6 +36,18 @@ class Inheritance(RelayCase):
 
     def test_profile_of_a_cloud_inherits_nothing(self) -> None:
         self.assert_switches_off("profile = eventgrid")
+
+    def test_profile_of_a_cloud_from_init_inherits_nothing(self) -> None:
+        self.init("--profile", "eventgrid")
+        self.assert_switches_off("")
+
+    def test_cloud_inherits_nothing_from_a_relay_of_that_cloud(self) -> None:
+        relay = self.relay(self.port, more="[postbag]\nreceipt_topic = gw/r\n"
+                           "profile = eventgrid\n")
+        relay.wait_err("subscribed")
+        self.assertEqual(relay.stop(), OK)
+        self.relay(self.port, more="[postbag]\nprofile = eventgrid\n")
+        self.wait_for_status(receipts=0)
 
 
 class BeforeTheFirstStart(RelayCase):
@@ -48,6 +61,14 @@ class BeforeTheFirstStart(RelayCase):
         self.ok("verify", self.db)
         self.relay(port)
         self.wait_for_status(delivered=1, unconfirmed=1, receipts=1)
+
+    def test_setup_stores_no_rule_in_a_database_that_exists(self) -> None:
+        """A program with another file may still use that database."""
+        self.ok("setup", "tcp://127.0.0.1:1", "--offline", "--remote",
+                "--name=gw1", "--db", self.db,
+                "--config", self.path("new.ini"))
+        self.put("sales/gw1/sale", "x")
+        self.assertEqual(self.status()["receipts"], 0)
 
 
 if __name__ == "__main__":

@@ -92,9 +92,11 @@ class Narrower(ConsumerCase):
         self.answers(1)
         self.running.end()
         self.sql("DELETE FROM inbox WHERE id = '1'")
+        retained = "to gw-commands (d0, q1, r1"
+        count = self.mosquitto.err().count(retained)
         # A new filter makes the broker send the retained command again.
         self.restart(ANSWERING.replace("cmd/#", "+/#"), after)
-        self.mosquitto.wait_err("r1, m", 2)
+        self.mosquitto.wait_err(retained, count + 1)
         self.probe()
         self.assertEqual(self.copies(), [])
 

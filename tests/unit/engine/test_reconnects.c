@@ -211,6 +211,19 @@ CASE(test_connection_follows_although_the_network_was_reported_gone)
     assert_true(d->in->is_up);
 }
 
+CASE(test_first_attempt_keeps_its_jitter_although_the_other_has_connected)
+{
+    add_inbound(d);
+    d->c.start_jitter_ms = 600000;
+    d->sim.random_byte = -1;
+    open_with_commands(d);
+    while (attempts(d) == 0)
+        step_ms(d, TICK_MS);
+    step_ms(d, TICK_MS);
+    assert_int_equal(d->out->is_up + d->in->is_up, 1);
+    assert_int_equal(attempts(d), 1);
+}
+
 /* Returns the inbound attempts of ten minutes in which the outbound connection is
  * reset and returns every `period_s`. */
 static unsigned count_refusals(enum door door, int period_s)
@@ -239,6 +252,20 @@ CASE(test_refused_connection_backs_off_while_the_other_comes_and_goes)
     for (enum door door = CLOSED; door <= HANGS_UP; door++)
         assert_in_range(
             count_refusals(door, 5), 1, count_refusals(door, 600) + 1);
+}
+
+/* The other's login may have ended it, and a new attempt would then end the other. */
+CASE(test_connection_that_ends_during_the_others_attempt_does_not_follow)
+{
+    start_two(d);
+    reset(d, d->in);
+    while (!d->in->is_connecting)
+        step_ms(d, TICK_MS);
+    step_ms(d, 1);
+    reset(d, d->out);
+    fake_come_up(d->in);
+    step_ms(d, TICK_MS);
+    assert_false(d->out->is_connecting);
 }
 
 /* This broker allows one connection for each login, and ends the older one. */

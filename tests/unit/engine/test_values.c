@@ -232,7 +232,7 @@ CASE(test_standby_refuses_values)
 {
     struct fake_transport *other = fake_transport_new();
     struct postbag_config c = d->c;
-    const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
+    struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
     struct postbag *standby;
     int64_t next_us;
 
@@ -240,6 +240,8 @@ CASE(test_standby_refuses_values)
     c.transport = &other->base;
     assert_ok(postbag_open(&standby, &c, NULL));
     assert_ok(postbag_step(standby, &next_us));
+    assert_int_equal(postbag_publish_live(standby, &m), POSTBAG_EFENCED);
+    m.retain = 1;
     assert_int_equal(postbag_publish_live(standby, &m), POSTBAG_EFENCED);
     postbag_close(standby);
 }

@@ -191,7 +191,7 @@ CASE(test_full_queue_refuses_a_value_that_would_wait)
     int count = 0;
 
     start_in_pause(d);
-    while (publish_state(d, count, 1) == POSTBAG_OK)
+    while (count <= 1000 && publish_state(d, count, 1) == POSTBAG_OK)
         count++;
     step_ms(d, 100);
     assert_in_range(count, STATES, 1000);
@@ -245,6 +245,15 @@ CASE(test_operators_pause_refuses_and_drops_waiting_values)
     assert_int_equal(publish_state(d, 0, 2), POSTBAG_EAGAIN);
     step_ms(d, 20000);
     assert_int_equal(d->out->values, 0);
+}
+
+CASE(test_retained_value_is_refused_while_the_link_is_down)
+{
+    start(d);
+    d->out->connect_err = POSTBAG_ELINK;
+    fake_lose(d->out, POSTBAG_ELINK, 0);
+    step_ms(d, 1);
+    assert_int_equal(publish_state(d, 0, 1), POSTBAG_ELINK);
 }
 
 CASE(test_waiting_value_does_not_outlast_its_connection)
