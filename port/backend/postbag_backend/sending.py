@@ -19,6 +19,12 @@ class UntrustedMessage(Error):
     """The message has no id or no trusted time, so it can cause no command."""
 
 
+def command_id(gateway: str, label: str, message_id: str) -> str:
+    """The id of a command that this gateway's message causes."""
+    cause = f"{gateway}/{label}/{message_id}"
+    return hashlib.sha1(cause.encode(), usedforsecurity=False).hexdigest()
+
+
 def send_command(message: Message, name: str, payload: bytes | str = b"", *,
                  ttl_s: float, key: str | None = None,
                  label: str | None = None, gateway: str | None = None,
@@ -41,9 +47,8 @@ def send_command(message: Message, name: str, payload: bytes | str = b"", *,
         raise Error(f"ttl_s must be above 0, and at most {MAX_TTL_S} seconds")
     if message.id is None:
         raise UntrustedMessage("no command was sent: the message has no id")
-    cause = f"{message.gateway}/{label or name}/{message.id}"
     command = Command(
-        id=hashlib.sha1(cause.encode(), usedforsecurity=False).hexdigest(),
+        id=command_id(message.gateway, label or name, message.id),
         gateway=gateway or message.gateway, name=name,
         payload=payload.encode() if isinstance(payload, str) else payload,
         content_type=content_type, key=key or name,

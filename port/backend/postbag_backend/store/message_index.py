@@ -56,6 +56,20 @@ def newest_first(db: Database, gateway: str,
     return f"{own} ORDER BY number DESC", (gateway, after)
 
 
+def between(db: Database, gateway: str, least: int,
+            before: int) -> tuple[str, Row]:
+    """As `newest_first`, for the numbers from `least` and below `before`. The
+    index must exist."""
+    if isinstance(db, Sqlite):
+        return (f"gateway = ? AND number >= ? AND number < ? AND {BLOCK} IN"
+                f" ({BLOCKS} WHERE n <= ? >> 13) ORDER BY {BLOCK} DESC,"
+                " number DESC", (gateway, least, before, least - 1, before))
+    # No other index can serve these comparisons, and they also end the scan.
+    return ("(gateway, number) >= (?, ?) AND (gateway, number) < (?, ?)"
+            " ORDER BY gateway DESC, number DESC",
+            (gateway, least, gateway, before))
+
+
 def exists(db: Database) -> bool:
     """Whether the index is complete. Call this inside a transaction."""
     return any(is_valid for is_valid, in db.run(

@@ -1,15 +1,19 @@
 # SPDX-License-Identifier: MIT
 """Finds a gateway's messages. Call each function inside a transaction."""
 import json
-import re
+import uuid
+from urllib.parse import quote
 
 from ..db.database import Database, Row
 from ..model import DEFAULT_CONSUMER, Message
 from . import dead, ids, message_index
 from .overview import Record
+from .words import escaped
 
 HEAD = ("number", "received_ms", "topic", "source", "id", "bytes")
 PLACE = ("state", "consumer", "number", "received_ms", "detail")
+SOURCE = "/gateways/"
+PLAIN_IN_URI = "!$&'()*+,;=:@/?"  # besides the unreserved characters
 UNINDEXED_ROWS = 200_000
 UNINDEXED = (f"only the fleet's last {UNINDEXED_ROWS:,} messages are listed"
              " until a worker or `postbag-backend init` has indexed them")
@@ -36,6 +40,22 @@ UNION ALL SELECT 'applied', value->>0, NULL, NULL, NULL, NULL FROM {{rows}}
 """
 
 
+def default_sources(gateway: str) -> list[str]:
+    """A gateway percent-encodes a default source that is no URI reference,
+    unless it has an earlier release."""
+    source = SOURCE + gateway
+    return list(dict.fromkeys(
+        (source, quote(source, PLAIN_IN_URI, errors="surrogateescape"))))
+
+
+def usual_spelling(id_: str) -> str | None:
+    """Spells a UUID as a gateway does. None for any other id."""
+    try:
+        return str(uuid.UUID(id_))
+    except ValueError:
+        return None
+
+
 def last_ms(db: Database, gateway: str) -> int | None:
     """When the gateway's last new message came, whatever became of it."""
     return next((ms for ms, in db.run(
@@ -45,7 +65,7 @@ def last_ms(db: Database, gateway: str) -> int | None:
 
 def only_handlers(db: Database) -> bool:
     """Whether there are consumers, and each of them has a handler."""
-    handlers = _handlers(db)
+    handlers = handlers_of(db)
     return bool(handlers) and all(handlers.values())
 
 
@@ -72,7 +92,7 @@ def trace(db: Database, gateway: str, source: str, id_: str) -> list[Record]:
     """What each consumer and `push` have done with a message, as records with
     the keys PLACE. The list is empty if nothing is known of the message."""
     wanted = Message(gateway, "", {"source": source, "id": id_}, b"")
-    handlers = _handlers(db)
+    handlers = handlers_of(db)
     rows = _places(db, wanted, {DEFAULT_CONSUMER, *handlers, *(
         name for name, in db.run("SELECT consumer FROM postbag_setup"))})
     if not rows:
@@ -98,7 +118,7 @@ def trace(db: Database, gateway: str, source: str, id_: str) -> list[Record]:
             for row in sorted(found, key=lambda row: row[1] or "")]
 
 
-def _handlers(db: Database) -> dict[str, str | None]:
+def handlers_of(db: Database) -> dict[str, str | None]:
     """Each consumer's handler. It is empty for none, and None if unknown."""
     return {name: handler for name, handler in db.run(
         "SELECT name, handler FROM postbag_consumer"
@@ -112,7 +132,7 @@ def _places(db: Database, wanted: Message, consumers: set[str]) -> list[Row]:
 
     gateway = db.storable(wanted.gateway)
     own, values = message_index.newest_first(db, gateway)
-    member = re.sub("([!%_])", r"!\1", json.dumps({"id": wanted.id})[1:-1])
+    member = escaped(json.dumps({"id": wanted.id})[1:-1])
     digests = [(name, ids.digest(wanted, ids.scope(name)))
                for name in consumers]
     return [row[:-1] for row in db.run(

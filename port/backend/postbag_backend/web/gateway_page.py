@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: MIT
-"""The page of one gateway: its problems, messages, settings and commands."""
-from typing import Any
+"""The page of one gateway: its problems, and its newest commands, messages and
+report, and its settings."""
+from dataclasses import replace
 
 from ..db.database import Database
-from ..protocol import control
-from ..report import loss, span
+from ..model import Message
+from ..report import loss, plural, span
 from ..settings import verbs as settings
-from ..store import deadlines, losses, message_index, messages
+from ..store import command_facts, history, losses, messages
 from ..store.overview import Record
-from . import queries
-from .layout import (advice, badge, document, error_text, foreign, notice,
-                     section, severity)
-from .markup import Html, join, number, relative_time, tag
-from .problems import code_name, meaning, remedy
+from . import frame, layout, lists, problems, queries
+from .layout import badge, facts, foreign, links, section, severity, titled
+from .markup import Html, both_times, exact_time, join, number, tag, url
 from .server import Query, Response
 
 REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
@@ -20,95 +19,164 @@ REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
             "dead": "Dead on the gateway",
             "dropped": "Dropped", "delivered": "Delivered",
             "interval_s": "Report interval"}
-MESSAGES = 10
-TONES = {"answered": "ok", "unknown": "warning", "rejected": "critical"}
+PROBLEMS = ("Problem:wide", "State:state", "Remedy:wide")
+NEWEST = 10
 
 
 def render(db: Database, query: Query) -> Response:
     """The page for the query's `name`."""
-    name = query.get("name", "")
+    name, now = query.get("name", ""), frame.read(db)
     with db.transaction(write=False):
-        found = queries.gateway(db, name)
-        if not found:
-            return notice("No such gateway", foreign(name), 404)
-        row, now_ms = found[0], db.now_ms()
-        commands = queries.commands(db, name)
-        dead = queries.dead_letters(db, name)
-        row["message_ms"] = messages.last_ms(db, name)
+        if not (row := queries.gateway(db, name)):
+            return _unknown(name, now)
         row["losses"] = [each for each in losses.read(db)
                          if each.gateway == name]
-        stored = _messages(db, name, now_ms)
-    known = deadlines.read(db, (each["id"] for each in commands))
-    health = control.members((row["health"] or "").encode())
-    return document(
-        name, now_ms,
-        tag("h1", foreign(name or "(no name)"), severity(row["severity"])),
-        _facts(row, health, now_ms), _problems(row, health, now_ms),
-        stored, _settings(db, name),
-        section("Commands", f"{row['waiting_commands']:,} waiting,"
-                f" {row['unknown_commands']:,} unknown",
-                ("Command", "State:state", "Id", "Created", "Expires",
-                 "Settled", "Sends:number", "Detail:wide"),
-                [_command(each, known, now_ms) for each in commands],
-                "It has no open or recent commands."),
-        section("Dead letters on the server", f"the newest {len(dead)} of"
-                f" {row['dead_letters']:,}"
-                if row["dead_letters"] > len(dead) else None,
-                ("Topic", "Number", "Consumer", "Received", "Error:wide"),
-                [_dead_letter(each, now_ms) for each in dead],
-                "The server has no dead letters from it."))
+        stored = _messages(db, row)
+    return frame.document(
+        now, name, tag("h1", foreign(name or "(no name)"),
+                       problems.state(row, now)),
+        layout.tabs(name, "Overview"), _presence(row, now), _problems(row, now),
+        _commands(db, row, now), stored, _report(row, now.now_ms),
+        _settings(db, row["gateway"]), reloads=True)
 
 
-def _facts(row: Record, health: dict[str, Any], now_ms: int) -> Html:
-    facts: dict[str, object] = {
-        "Connection": "online" if row["online"] else "away",
-        "Last contact": relative_time(row["contact_ms"], now_ms) or "never",
-        "Last message": relative_time(row["message_ms"], now_ms) or "never"}
-    if release := _reported_text(health, "release"):
-        facts["Release"] = release
-    if row["reported_ms"]:
-        facts["Health report"] = relative_time(row["reported_ms"], now_ms)
-    for key, label in REPORTED.items():
-        value = health.get(key)
-        if type(value) is int and 0 <= value <= control.MAX_INTEGER:
-            facts[label] = span(value) if key.endswith("_s") else number(value)
-    return tag("dl", *(tag("div", tag("dt", label), tag("dd", value))
-                       for label, value in facts.items()))
+def _unknown(name: str, now: frame.Situation) -> Response:
+    return frame.notice(now, "No such gateway", join(
+        "The server does not know a gateway ", foreign(name), ". Check the"
+        " spelling. If it was removed, its ",
+        tag("a", "messages", href=url("messages", gateway=name)), " and ",
+        tag("a", "commands", href=url("commands", gateway=name)),
+        " may still be there."), 404)
 
 
-def _problems(row: Record, health: dict[str, Any], now_ms: int) -> Html:
-    grades = (health.get("problems") or {}) | {"lost_confirmed": "CRITICAL"}
+def _presence(row: Record, now: frame.Situation) -> Html:
+    if row["contact_ms"] is None and row["reported_ms"] is None:
+        connection = "never seen"
+    elif not now.is_listening:
+        connection = "not known, because no worker listens"
+    else:
+        connection = "online when last heard" if row["online"] else "away"
+    return facts({
+        "Connection": connection,
+        "Last contact": both_times(row["contact_ms"], now.now_ms) or "never",
+        "Last message": both_times(row["message_ms"], now.now_ms) or "never"},
+        "broad")
+
+
+def _problems(row: Record, now: frame.Situation) -> Html:
+    grades = (row["health"].get("problems") or {}) | {
+        "lost_confirmed": "CRITICAL"}
     levels = {name: 2 if grades.get(name) == "CRITICAL" else 1
-              for name in row["problems"].split()}
-    topic = _reported_text(health, "refused_topic")
-    details = {"refused": topic and tag("div", "Most refused topic: ", topic)}
-    details["lost_confirmed"] = details["may_lack"] = join(*(
-        tag("div", f"Period: {loss(each)}.") for each in row["losses"]))
-    return section(
-        "Problems", None,
-        ("Problem", "State:state", "Meaning:wide", "Remedy:wide"),
-        [(code_name(name), severity(levels[name]),
-          join(meaning(name, row, now_ms), details.get(name)),
-          remedy(name, row["gateway"]))
-         for name in sorted(levels, key=lambda name: -levels[name])],
-        "It has no problems.")
+              for name in row["problems"]}
+    present: list[tuple[object, ...]] = []
+    past: list[tuple[object, ...]] = []
+    for name in sorted(levels, key=lambda name: -levels[name]):
+        found = problems.find(name, row, now)
+        (past if found.is_event else present).append((
+            join(problems.meaning(name, row, now), _details(name, row),
+                 tag("small", problems.code_name(name))),
+            None if found.is_event else severity(levels[name]),
+            _remedy(name, row, now)))
+    reported = exact_time(row["reported_ms"])
+    note = reported and join("its own as of its report at ", reported)
+    return join(
+        section("Problems", note, PROBLEMS, present,
+                "No present problem is known." if now.is_listening
+                else "The server cannot tell now whether it has any."),
+        section("Past events", None, ("Event:wide", *PROBLEMS[1:]), past, "")
+        if past else None)
 
 
-def _reported_text(health: dict[str, Any], key: str) -> Html | None:
-    value = health.get(key)
+def _details(problem: str, row: Record) -> Html | None:
+    topic = _reported_text(row, "refused_topic")
+    if problem == "refused" and topic:
+        return tag("small", "Most refused topic: ", topic)
+    if problem in ("lost_confirmed", "may_lack"):
+        return join(*(tag("small", f"Period: {loss(each)}.")
+                      for each in row["losses"]))
+    return None
+
+
+def _remedy(problem: str, row: Record, now: frame.Situation) -> Html:
+    """What an unknown command needs depends on what is known about it."""
+    if problem != "unknown_commands":
+        return problems.remedy(problems.find(problem, row, now), row["gateway"])
+    return join("Open ", tag("a", "each of these commands", href=url(
+        "commands", gateway=row["gateway"], state="unknown")),
+        ". Its page says whether to wait, or to check the machine.")
+
+
+def _commands(db: Database, row: Record, now: frame.Situation) -> Html:
+    """Those that need attention come first."""
+    own = history.Filter(row["gateway"])
+    with db.transaction(write=False):
+        waiting, unknown, newest = (
+            history.of_commands(db, replace(own, state=state), NEWEST)
+            for state in ("waiting", "unknown", ""))
+    rows = {each["number"]: each
+            for each in (*waiting.rows, *unknown.rows, *newest.rows)}
+    has_more = waiting.before or unknown.before or newest.before
+    return lists.commands(
+        "Commands", f"{row['waiting_commands']:,} waiting; the open ones first"
+        if waiting.rows or unknown.rows else None,
+        command_facts.read(db, list(rows.values())), now,
+        "It has no open or recent commands.",
+        links(("Older commands", url("commands", gateway=row["gateway"])))
+        if has_more else None)
+
+
+def _messages(db: Database, row: Record) -> Html:
+    """Replies are left out, since they stand with their commands."""
+    gateway = row["gateway"]
+    wanted = history.Filter(gateway, hides_replies=True)
+    parts = []
+    for key, place in history.PLACES.items():
+        found = history.of_messages(db, place, wanted, NEWEST)
+        older = ("Older messages", url(
+            "messages", gateway=gateway, replies="hide", list=key,
+            before=found.before)) if found.before else None
+        if key == "stored":
+            parts.append(lists.messages(
+                key, found.rows, f"{messages.NOT_STORED.capitalize()}."
+                if messages.only_handlers(db) else "None was found.",
+                _newer(row), links(older, ("Find a message", url(
+                    "messages", gateway=gateway)))))
+        elif found.rows:
+            parts.append(lists.messages(key, found.rows, "", links(older)))
+    return join(*parts)
+
+
+def _newer(row: Record) -> Html:
+    pending = queries.reported_count(row, "pending")
+    return tag(
+        "p", "Newer messages may still wait on the gateway",
+        join(", which reported ", plural(pending, "waiting message"), " at ",
+             exact_time(row["reported_ms"])) if pending else None,
+        ". So compare the time of the event before you confirm a message.",
+        class_="note")
+
+
+def _report(row: Record, now_ms: int) -> Html:
+    if not row["health"]:
+        return section("Last health report", None, (), [], "It has sent none.")
+    figures: dict[str, object] = {"Release": _reported_text(row, "release")}
+    for key, label in REPORTED.items():
+        if (value := queries.reported_count(row, key)) is not None:
+            figures[label] = span(value) if key.endswith("_s") else number(value)
+    # The broker can hand over a retained report long after it was made.
+    made = Message("", "", {"time": str(row["health"].get("time"))}, b"").time
+    return titled(
+        "Last health report", both_times(row["reported_ms"], now_ms),
+        facts(figures), tag(
+            "p", "These are the figures of that report, and not of now.",
+            made and join(" By its own clock, the gateway made it at ",
+                          exact_time(int(made.timestamp() * 1000)), "."),
+            class_="note"))
+
+
+def _reported_text(row: Record, key: str) -> Html | None:
+    value = row["health"].get(key)
     return foreign(value) if value and isinstance(value, str) else None
-
-
-def _messages(db: Database, name: str, now_ms: int) -> Html:
-    note = (messages.NOT_STORED if messages.only_handlers(db)
-            else None if message_index.exists(db) else messages.UNINDEXED)
-    return section(
-        "Newest messages", advice(note),
-        ("Topic", "Received", "Bytes:number", "Id"),
-        [(foreign(each["topic"]), relative_time(each["received_ms"], now_ms),
-          number(each["bytes"]), foreign(each["id"]))
-         for each in messages.newest(db, name, MESSAGES)],
-        "No stored message was found.")
 
 
 def _settings(db: Database, name: str) -> Html:
@@ -131,26 +199,3 @@ def _setting(row: Record) -> tuple[object, ...]:
              else badge("matches", "ok") if row["origin"]
              else badge("not set"))
     return foreign(row["name"]), state, row["origin"], foreign(row["problem"])
-
-
-def _command(row: Record, known: dict[str, int | None],
-             now_ms: int) -> tuple[object, ...]:
-    expires: object = None
-    if row["state"] == "waiting" and not row["sends"]:
-        expires = relative_time(row["expires_ms"], now_ms)
-    elif row["state"] in ("waiting", "unknown"):
-        expires = ("not known" if row["id"] not in known
-                   else relative_time(known[row["id"]], now_ms) or "never")
-    return (foreign(row["name"]),
-            badge(row["state"], TONES.get(row["state"], "")),
-            foreign(row["id"]), relative_time(row["created_ms"], now_ms),
-            expires, relative_time(row["settled_ms"], now_ms),
-            number(row["sends"]), foreign(row["detail"]))
-
-
-def _dead_letter(row: Record, now_ms: int) -> tuple[object, ...]:
-    return (foreign(row["topic"]), row["number"],
-            foreign(row["consumer"] or None),
-            relative_time(row["received_ms"], now_ms),
-            tag("span", badge("retrying") if row["retry"] else None,
-                error_text(row["error"])))

@@ -1,56 +1,52 @@
 # SPDX-License-Identifier: MIT
-"""The parts that both pages use."""
+"""The parts that several pages use."""
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from ..report import SEVERITIES
-from .markup import Html, escape, join, table, tag, url, utc
-from .server import Response
+from .markup import Html, join, table, tag, url
 
 MAX_TEXT = 300
-REFRESH_S = 30
-
-
-def document(title: str, now_ms: int | None, *content: object,
-             search: str = "", status: int = 200) -> Response:
-    """A whole page, with the header and the search form. It also reloads
-    itself after an error, so that an open page outlasts an outage."""
-    head = tag(
-        "head", tag("meta", charset="utf-8"),
-        tag("meta", name="viewport",
-            content="width=device-width, initial-scale=1"),
-        tag("meta", http_equiv="refresh", content=REFRESH_S),
-        tag("title", f"{title} · Postbag"),
-        tag("link", rel="icon", href="data:,"),
-        tag("link", rel="stylesheet", href=url("style.css")))
-    form = tag(
-        "form", tag("input", type="search", name="q", value=search,
-                    placeholder="Gateway or problem", aria_label="Search",
-                    maxlength=255, autocapitalize="none"),
-        tag("button", "Search"), action=url(""), role="search")
-    body = tag(
-        "body",
-        tag("header", tag("div", tag("a", "Postbag", href=url("")), form)),
-        tag("main", *content),
-        now_ms and tag("footer", f"As of {utc(now_ms)}. The page reloads"
-                       f" every {REFRESH_S} seconds."))
-    return Response("<!DOCTYPE html>" + tag("html", head, body, lang="en"),
-                    status, "text/html")
-
-
-def notice(title: str, text: object, status: int) -> Response:
-    """A page with only a title and one sentence."""
-    return document(title, None, tag("h1", title),
-                    tag("p", text, class_="empty"), status=status)
+SHORT_NAME = 24  # Such a text fits on a phone, and so is never wrapped.
+SHORT_ID = 40
 
 
 def section(title: str, note: object, columns: Sequence[str],
-            rows: Sequence[Sequence[object]], empty: str) -> Html:
-    """A heading and a table, or the sentence `empty` if there are no rows."""
-    return tag("section",
-               tag("h2", title, note and join(" ", tag("small", note))),
-               table(columns, rows) if rows
-               else tag("p", empty, class_="empty"))
+            rows: Sequence[Sequence[object]], empty: object,
+            *after: object) -> Html:
+    """A heading and a table, or the text `empty` if there are no rows."""
+    return titled(title, note, table(columns, rows) if rows
+                  else tag("p", empty, class_="card"), *after)
+
+
+def titled(title: str, note: object, *content: object) -> Html:
+    """A heading with its content."""
+    return tag("section", tag("h2", title,
+                              note and join(" ", tag("small", note))), *content)
+
+
+def facts(values: Mapping[str, object], style: str | None = None) -> Html:
+    """Labelled values. One that is None is left out."""
+    return tag("dl", *(tag("div", tag("dt", label), tag("dd", value))
+                       for label, value in values.items() if value is not None),
+               class_=style)
+
+
+def links(*targets: tuple[str, str] | None) -> Html | None:
+    """Links to further rows, each given as its label and its address."""
+    found = [tag("a", each[0], href=each[1]) for each in targets if each]
+    return tag("nav", *found, class_="pages") if found else None
+
+
+def tabs(gateway: str, current: str) -> Html:
+    """The links between a gateway's pages."""
+    return tag("nav", *(
+        tag("a", label, href=address,
+            aria_current="page" if label == current else None)
+        for label, address in (("Overview", url("gateway", name=gateway)),
+                               ("Messages", url("messages", gateway=gateway)),
+                               ("Commands", url("commands", gateway=gateway)))),
+        class_="tabs")
 
 
 def badge(text: object, tone: str = "") -> Html:
@@ -63,20 +59,38 @@ def severity(level: int) -> Html:
     return badge(SEVERITIES[level], SEVERITIES[level].lower())
 
 
-def foreign(value: object) -> Html | None:
+def foreign(value: object, style: str | None = None) -> Html | None:
     """Text of any length and writing direction."""
     if value is None:
         return None
     text = str(value)
-    return tag("bdi", text[:MAX_TEXT], "…" * (len(text) > MAX_TEXT))
+    return tag("bdi", text[:MAX_TEXT], "…" * (len(text) > MAX_TEXT),
+               class_=style)
 
 
-def advice(text: object) -> Html:
-    """Shows the last words in backticks as code. Earlier ones may be names."""
-    return Html(re.sub("`([a-z -]+)`(?=[^`]*$)", r"<code>\1</code>",
-                       escape(text)))
+def name(value: object) -> Html | None:
+    """The name of a gateway, a command or a host."""
+    text = str(value or "(no name)")
+    return foreign(text, "name" if len(text) <= SHORT_NAME else None)
+
+
+def identifier(value: object) -> Html | None:
+    """An id, which stays on one line if it has a usual length."""
+    return foreign(value, "id short" if len(str(value)) <= SHORT_ID else "id")
+
+
+def gateway_link(gateway: object) -> Html:
+    """The gateway's name, as a link to its page."""
+    return tag("a", name(gateway), href=url("gateway", name=gateway))
+
+
+def command_link(command: object, *label: object) -> Html:
+    """A link to the page of the command with this id."""
+    return tag("a", *label, href=url("command", id=command))
 
 
 def error_text(error: object) -> Html | None:
     """PostgreSQL's detail can quote a whole row, and so a payload."""
+    if error is None:
+        return None
     return foreign(re.split(r"\s(?:DETAIL|CONTEXT): ", str(error))[0])

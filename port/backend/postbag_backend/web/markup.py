@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 """Builds HTML. Every value is escaped, unless this module has made it."""
 import html
+import time
 from collections.abc import Sequence
-from datetime import UTC, datetime
+from typing import TypeGuard
 from urllib.parse import urlencode
 
 from ..report import span
+from ..store.words import shown
 
 VOID = ("input", "link", "meta")
 MAX_MS = 253402300799000  # the end of the year 9999
@@ -19,11 +21,7 @@ def escape(value: object) -> str:
     """Spells out invisible characters, which could disguise a name."""
     if isinstance(value, Html):
         return value
-    text = "" if value is None else str(value)
-    if not text.isprintable():
-        text = "".join(char if char.isprintable() else ascii(char)[1:-1]
-                       for char in text)
-    return html.escape(text)
+    return html.escape(shown("" if value is None else str(value)))
 
 
 def join(*parts: object) -> Html:
@@ -71,15 +69,38 @@ def number(value: object) -> object:
     return f"{value / 10**6:.1f} M" if value < 10**10 else f"{value:.1e}"
 
 
-def utc(ms: int) -> str:
-    """A time in milliseconds since 1970, as a date and time."""
-    return f"{datetime.fromtimestamp(ms // 1000, UTC):%F %T} UTC"
+def date(ms: int) -> str:
+    """A time in milliseconds since 1970, as a date in the worker's zone."""
+    return time.strftime("%F %T %Z", time.localtime(ms // 1000))
 
 
 def relative_time(ms: object, now_ms: int) -> Html | None:
     """The distance from now, with the exact time as its tooltip."""
-    if not isinstance(ms, int) or not 0 <= ms <= MAX_MS:
+    if not _is_time(ms):
         return None
     seconds = int((now_ms - ms) / 1000)
     return tag("span", f"{span(seconds)} ago" if seconds >= 0
-               else f"in {span(-seconds)}", title=utc(ms), class_="time")
+               else f"in {span(-seconds)}", title=date(ms), class_="time")
+
+
+def exact_time(ms: object) -> Html | None:
+    """The date with its zone."""
+    return tag("span", date(ms), class_="time") if _is_time(ms) else None
+
+
+def both_times(ms: object, now_ms: int) -> Html | None:
+    """The date, and its distance from now."""
+    if not _is_time(ms):
+        return None
+    return join(exact_time(ms), " ",
+                tag("small", "(", relative_time(ms, now_ms), ")"))
+
+
+def prose(text: str) -> Html:
+    """One of our own texts, in which backticks enclose code."""
+    return join(*(tag("code", part) if place % 2 else part
+                  for place, part in enumerate(text.split("`"))))
+
+
+def _is_time(ms: object) -> TypeGuard[int]:
+    return isinstance(ms, int) and 0 <= ms <= MAX_MS

@@ -1,29 +1,35 @@
 # SPDX-License-Identifier: MIT
-"""Reads a gateway's rows, in bounded numbers and without payloads."""
+"""Reads single facts about a gateway. Call these inside a transaction."""
 from ..db.database import Database
-from ..store import status_view
+from ..protocol import control
+from ..store import messages, status_view
 from ..store.overview import COLUMNS, JOIN_SETTINGS, REPORTED, SETTINGS, Record
 
 ROWS = 50
-# No index finds a gateway's settled commands, so only the newest are searched.
-RECENT_COMMANDS = 500_000
-COMMAND = ("number", "name", "id", "state", "sends", "created_ms",
-           "settled_ms", "expires_ms", "detail")
-DEAD = ("number", "received_ms", "topic", "error", "retry", "consumer")
 
 
-def _select(db: Database, columns: tuple[str, ...], source: str,
-            *values: object) -> list[Record]:
-    return [dict(zip(columns, row)) for row in db.run(
-        f"SELECT {', '.join(columns)} FROM {source}", *values)]
+def gateway(db: Database, name: str) -> Record | None:
+    """The gateway's record as from `overview.read`, with the members of its
+    last report as `health`. None if it is unknown."""
+    name = db.storable(name)
+    columns = *COLUMNS, *SETTINGS, "health", "reported_ms"
+    for values in db.run(
+            f"SELECT {', '.join(columns)} FROM (SELECT *, {REPORTED} AS"
+            f" reported_ms FROM ({status_view.gateways(db)}) AS matching"
+            f" {JOIN_SETTINGS} WHERE gateway = ?) AS found", name):
+        row = dict(zip(columns, values))
+        return row | {
+            "problems": row["problems"].split(),
+            "health": control.members((row["health"] or "").encode()),
+            "message_ms": messages.last_ms(db, name)}
+    return None
 
 
-def gateway(db: Database, name: str) -> list[Record]:
-    """The gateway's record, in a list that is empty if it is unknown."""
-    return _select(db, (*COLUMNS, *SETTINGS, "health", "reported_ms"),
-                   f"(SELECT *, {REPORTED} AS reported_ms"
-                   f" FROM ({status_view.gateways(db)}) AS matching"
-                   f" {JOIN_SETTINGS} WHERE gateway = ?) AS found", name)
+def reported_count(row: Record, member: str) -> int | None:
+    """A count in the gateway's last report, if it is valid."""
+    value = row["health"].get(member)
+    is_valid = type(value) is int and 0 <= value <= control.MAX_INTEGER
+    return int(value) if is_valid else None
 
 
 def has_reported_settings(db: Database, name: str) -> bool:
@@ -32,27 +38,15 @@ def has_reported_settings(db: Database, name: str) -> bool:
                        name))
 
 
-def commands(db: Database, name: str) -> list[Record]:
-    """Those that need attention come first. `+ 0` prevents a plan that
-    reads the whole table in the order of its primary key."""
-    source = "postbag_command WHERE gateway = ? AND"
-    return [
-        *_select(db, COMMAND, f"{source} state = 'waiting'"
-                 f" ORDER BY number + 0 LIMIT {ROWS}", name),
-        *_select(db, COMMAND, f"{source} state = 'unknown'"
-                 f" ORDER BY number + 0 DESC LIMIT {ROWS}", name),
-        *_select(db, COMMAND, f"{source} state NOT IN ('waiting', 'unknown')"
-                 " AND number > (SELECT max(number) FROM postbag_command)"
-                 f" - {RECENT_COMMANDS} ORDER BY number DESC LIMIT {ROWS}",
-                 name)]
+def oldest_message(db: Database) -> tuple[int, int] | None:
+    """The number and the arrival of the fleet's oldest stored message."""
+    return next(((number, ms) for number, ms in db.run(
+        "SELECT number, received_ms FROM postbag_message ORDER BY number"
+        " LIMIT 1")), None)
 
 
-def dead_letters(db: Database, name: str) -> list[Record]:
-    """The gateway's newest dead letters, of all consumers."""
-    columns = ", ".join(DEAD[:-1])
-    return _select(db, DEAD, f"""(
-        SELECT {columns}, '' AS consumer FROM postbag_dead WHERE gateway = ?
-        UNION ALL
-        SELECT {columns}, consumer FROM postbag_consumer_dead WHERE gateway = ?
-        ) AS dead ORDER BY received_ms DESC, number DESC LIMIT {ROWS}""",
-                   name, name)
+def last_break_ms(db: Database) -> int | None:
+    """When the workers last noticed a possible restore, or a recovery began."""
+    return next(ms for ms, in db.run(
+        "SELECT max(ms) FROM (SELECT noted_ms AS ms FROM postbag_break"
+        " UNION ALL SELECT started_ms FROM postbag_recovery) AS events"))

@@ -20,7 +20,7 @@ MAX_QUERY_BYTES = 4096
 STOP_POLL_S = 0.1
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; style-src 'self';"
-    " img-src data:; form-action 'self'; base-uri 'none';"
+    " script-src 'self'; img-src data:; form-action 'self'; base-uri 'none';"
     " frame-ancestors 'none'",
     "Cross-Origin-Resource-Policy": "same-origin",
     "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer",
@@ -37,6 +37,7 @@ class Response:
     text: str
     status: int = 200
     content_type: str = "text/plain"
+    location: str | None = None  # of a redirection
 
 
 Query = dict[str, str]
@@ -99,6 +100,8 @@ class _Request(BaseHTTPRequestHandler):
         self.send_header("Content-Type",
                          f"{response.content_type}; charset=utf-8")
         self.send_header("Content-Length", str(len(body)))
+        if response.location:
+            self.send_header("Location", response.location)
         for name, value in HEADERS.items():
             self.send_header(name, value)
         self.end_headers()

@@ -1,0 +1,298 @@
+# SPDX-License-Identifier: MIT
+"""Pages through messages and commands, the newest first, without payloads.
+
+Few of these searches have an index, because each would slow the intake. So a
+search reads its table in steps, and stops when its time is over. It then says
+where to go on. Call each function inside a transaction.
+"""
+import json
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import NamedTuple
+
+from ..db.database import Database, Row
+from ..model import DEFAULT_CONSUMER, Message
+from . import message_index, messages
+from .listing import STATES
+from .overview import Record
+from .words import Words
+
+SEARCH_S = 0.12
+STEP_NUMBERS = 50_000
+STEP_MESSAGES = 10_000  # of one gateway
+BATCH_ROWS = 100
+NEWEST = 2**63 - 1
+LAST_MS = 253402300799000  # the end of the year 9999
+# Rows commit out of order, so numbers follow the time only this closely.
+DISORDER_MS = 600_000
+# A gateway's clock may be this far ahead of the arrival.
+AHEAD_MS = 86_400_000
+MAX_ATTRIBUTES = 8192
+# The attributes are read as text, because PostgreSQL's operators for JSON fail
+# on an escape that its encoding lacks.
+TEXT = "CAST(attributes AS text)"
+TIME = f"""substr({TEXT}, nullif({{find}}({TEXT}, '"time": "'), 0) + 9, 24)"""
+MESSAGE = ("number", "gateway", "topic", "bytes", "attributes", "received_ms",
+           "consumer", "error", "retry", "attempts", "due_ms")
+HEAD = (f"number, gateway, topic, length(payload), CASE WHEN length({TEXT})"
+        f" <= {MAX_ATTRIBUTES} THEN {TEXT} END")
+COMMAND = ("number", "id", "gateway", "name", "key", "state", "detail",
+           "sends", "created_ms", "expires_ms", "first_sent_ms",
+           "last_sent_ms", "settled_ms", "has_reply")
+COMMAND_COLUMNS = ", ".join(COMMAND[:-1]) + ", reply IS NOT NULL"
+
+
+class Place(NamedTuple):
+    """A table of messages."""
+    state: str
+    table: str
+    arrival: str  # the column, or NULL
+    rest: str  # the values of MESSAGE after the time of arrival
+
+
+PLACES = {
+    "postponed": Place("postponed", "postbag_postponed", "NULL",
+                       "consumer, error, NULL, attempts, due_ms"),
+    "dead": Place("dead", "postbag_dead", "received_ms",
+                  "NULL, error, retry, NULL, NULL"),
+    "named": Place("dead", "postbag_consumer_dead", "received_ms",
+                   "consumer, error, retry, NULL, NULL"),
+    "stored": Place("stored", "postbag_message", "received_ms",
+                    "NULL, NULL, NULL, NULL, NULL")}
+
+
+@dataclass(frozen=True)
+class Filter:
+    """Which rows are wanted. The period includes both of its ends."""
+    gateway: str | None = None
+    words: Words = field(default_factory=lambda: Words(""))
+    state: str = ""
+    from_ms: int = 0
+    until_ms: int = LAST_MS
+    by_arrival: bool = False
+    hides_replies: bool = False
+    before: int = NEWEST
+
+    @property
+    def has_period(self) -> bool:
+        """Whether the time is narrowed."""
+        return (self.from_ms, self.until_ms) != (0, LAST_MS)
+
+
+class Found(NamedTuple):
+    """A page of rows."""
+    rows: list[Record]
+    before: int | None = None  # for the next page, unless this is the last
+    # If the time was over before the page was full: how far the search got.
+    is_cut: bool = False
+    reached_ms: int | None = None
+
+
+# From a number, this returns some rows below it, and where the next step
+# begins.
+Step = Callable[[int], tuple[list[Record], int | None]]
+
+
+def of_messages(db: Database, place: Place, wanted: Filter,
+                limit: int) -> Found:
+    """One gateway's messages in this table."""
+    assert wanted.gateway is not None
+    gateway = db.storable(wanted.gateway)
+    condition, values = _message_condition(place, wanted)
+    select = (f"SELECT {HEAD}, {place.arrival}, {place.rest}"
+              f" FROM {place.table} WHERE {condition} AND")
+    least, before = 0, wanted.before
+    if place.arrival != "NULL":
+        least, before = _numbers(
+            db, place.table, place.arrival, before,
+            *((wanted.from_ms, wanted.until_ms) if wanted.by_arrival
+              else (wanted.from_ms - AHEAD_MS, LAST_MS)))
+    is_indexed = place.state == "stored" and message_index.exists(db)
+
+    def step(before: int) -> tuple[list[Record], int | None]:
+        if is_indexed:
+            own, given = message_index.between(db, gateway, least, before)
+            low = next((number for number, in db.run(
+                f"SELECT number FROM postbag_message WHERE {own}"
+                f" LIMIT 1 OFFSET {STEP_MESSAGES}", *given)), None)
+            own, given = message_index.between(db, gateway, low or least,
+                                               before)
+        else:
+            low = _next_window(db, place.table, least, before)
+            own = ("gateway = ? AND number >= ? AND number < ?"
+                   " ORDER BY number DESC")
+            given = gateway, low or least, before
+        return [_message(place, row) for row in db.run(
+            f"{select} {own} LIMIT {BATCH_ROWS}", *values, *given)], low
+
+    return _with_reach(db, place.table, place.arrival, _walk(
+        step, lambda row: _is_wanted(row, wanted), before, limit))
+
+
+def message(db: Database, trace: Record) -> Record | None:
+    """The message to which a record of `messages.trace` points, if any."""
+    assert set(messages.PLACE) <= trace.keys()
+    is_named = (trace["state"] == "dead"
+                and trace["consumer"] != DEFAULT_CONSUMER)
+    if not (place := PLACES.get("named" if is_named else trace["state"])):
+        return None
+    return next((_message(place, row) for row in db.run(
+        f"SELECT {HEAD}, {place.arrival}, {place.rest} FROM {place.table}"
+        " WHERE number = ?", trace["number"])), None)
+
+
+def of_commands(db: Database, wanted: Filter, limit: int) -> Found:
+    """The commands of one gateway or of all, by the time of their creation."""
+    condition, values = wanted.words.candidates("(name || ' ' || id)")
+    if wanted.gateway is not None:
+        condition = f"gateway = ? AND {condition}"
+        values = db.storable(wanted.gateway), *values
+    if wanted.state:  # Only a literal lets SQLite use a partial index.
+        assert wanted.state in STATES
+        condition += f" AND state = '{wanted.state}'"
+    if wanted.has_period:
+        condition += " AND created_ms BETWEEN ? AND ?"
+        values = *values, wanted.from_ms, wanted.until_ms
+    least, before = _numbers(db, "postbag_command", "created_ms",
+                             wanted.before, wanted.from_ms, wanted.until_ms)
+    is_indexed = wanted.state in ("waiting", "unknown")
+    # `+ 0` prevents a plan that reads the whole table by its primary key.
+    number = "number + 0" if is_indexed else "number"
+
+    def step(before: int) -> tuple[list[Record], int | None]:
+        low = None if is_indexed else _next_window(db, "postbag_command",
+                                                   least, before)
+        return commands(
+            db, f"{condition} AND {number} >= ? AND {number} < ? ORDER BY"
+            f" {number} DESC LIMIT {BATCH_ROWS}", *values, low or least,
+            before), low
+
+    return _with_reach(db, "postbag_command", "created_ms", _walk(
+        step, lambda row: wanted.words.match(f"{row['name']} {row['id']}"),
+        before, limit))
+
+
+def commands(db: Database, condition: str, *values: object) -> list[Record]:
+    """Records with the keys COMMAND."""
+    return [dict(zip(COMMAND, row)) for row in db.run(
+        f"SELECT {COMMAND_COLUMNS} FROM postbag_command WHERE {condition}",
+        *values)]
+
+
+def _walk(step: Step, is_wanted: Callable[[Record], bool], before: int,
+          limit: int) -> Found:
+    end = time.monotonic() + SEARCH_S
+    found: list[Record] = []
+    while True:
+        rows, low = step(before)
+        found += filter(is_wanted, rows)
+        if len(found) > limit:
+            return Found(found[:limit], found[limit - 1]["number"])
+        if len(rows) == BATCH_ROWS:
+            low = rows[-1]["number"]
+        if low is None or time.monotonic() > end:
+            return Found(found, low, is_cut=low is not None)
+        before = low
+
+
+def _with_reach(db: Database, table: str, column: str, found: Found) -> Found:
+    if not found.is_cut:
+        return found
+    return found._replace(reached_ms=next((ms for ms, in db.run(
+        f"SELECT {column} FROM {table} WHERE number >= ? ORDER BY number"
+        " LIMIT 1", found.before)), None))
+
+
+def _next_window(db: Database, table: str, least: int,
+                 before: int) -> int | None:
+    """The lowest number of the next step, or None if that is the last."""
+    (first, last), = db.run(
+        f"SELECT (SELECT min(number) FROM {table} WHERE number >= ?),"
+        f" (SELECT max(number) FROM {table} WHERE number < ?)", least, before)
+    if first is None or last is None or last - STEP_NUMBERS <= first:
+        return None
+    return int(last - STEP_NUMBERS)
+
+
+def _numbers(db: Database, table: str, column: str, before: int, from_ms: int,
+             until_ms: int) -> tuple[int, int]:
+    """The numbers between which a large table has the rows of this period."""
+    least = 0
+    if from_ms > 0:
+        least = _bisect(db, table, column, from_ms - DISORDER_MS)[0]
+    if until_ms < LAST_MS:
+        before = min(before,
+                     _bisect(db, table, column, until_ms + DISORDER_MS)[1])
+    return least, before
+
+
+def _bisect(db: Database, table: str, column: str,
+            time_ms: int) -> tuple[int, int]:
+    """Two numbers, between which the table's rows pass this time."""
+    (low, high), = db.run(
+        f"SELECT coalesce((SELECT min(number) FROM {table}), 0),"
+        f" coalesce((SELECT max(number) FROM {table}), 0) + 1")
+    while high - low > STEP_MESSAGES:
+        middle = (low + high) // 2
+        if any(is_earlier for is_earlier, in db.run(
+                f"SELECT {column} < ? FROM {table} WHERE number >= ?"
+                " ORDER BY number LIMIT 1", time_ms, middle)):
+            low = middle
+        else:
+            high = middle
+    return low, high
+
+
+def _message_condition(place: Place, wanted: Filter) -> tuple[str, Row]:
+    """It saves `_is_wanted` most of the work."""
+    condition, values = wanted.words.candidates("topic")
+    if wanted.has_period and place.arrival != "NULL":
+        period = f"{place.arrival} BETWEEN ? AND ?"
+        values = *values, wanted.from_ms, wanted.until_ms
+        if not wanted.by_arrival:  # Postbag's own times compare as texts.
+            period += (f" OR {TIME} BETWEEN ? AND ?"
+                       f" OR substr({TIME}, 24) <> 'Z'")
+            values = *values, _iso(wanted.from_ms), _iso(wanted.until_ms)
+        condition += f" AND ({period})"
+    return condition, values
+
+
+def _iso(time_ms: int) -> str:
+    time_ms = min(max(time_ms, 0), LAST_MS)
+    return (f"{datetime.fromtimestamp(time_ms // 1000, UTC):%FT%T}"
+            f".{time_ms % 1000:03}Z")
+
+
+def _is_wanted(row: Record, wanted: Filter) -> bool:
+    """A message whose own time is missing or doubtful also counts at its
+    arrival. One without any time is never hidden."""
+    if wanted.hides_replies and row["command"]:
+        return False
+    times = [row["received_ms"]]
+    if row["time_ms"] is not None and not (wanted.by_arrival and times[0]):
+        times = [row["time_ms"], *times * row["is_doubtful"]]
+    return wanted.words.match(row["topic"]) and any(
+        not isinstance(ms, int) or wanted.from_ms <= ms <= wanted.until_ms
+        for ms in times)
+
+
+def _message(place: Place, row: Row) -> Record:
+    record = dict(zip(MESSAGE, row))
+    given = Message("", "", _attributes(record.pop("attributes")), b"")
+    made = given.time
+    return record | {
+        "state": place.state, "id": given.id, "source": given.source,
+        "command": given.attributes.get("causationid"),
+        "time_ms": made and round(made.timestamp() * 1000),
+        "is_doubtful": given.time_quality not in (None, "server")}
+
+
+def _attributes(text: str | None) -> dict[str, str]:
+    """An application can have changed the row."""
+    try:
+        return {name: value for name, value in json.loads(text or "{}").items()
+                if isinstance(value, str)}
+    except (ValueError, AttributeError, RecursionError):
+        return {}

@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: MIT
+"""Finds gateways by a part of their name, and messages and commands by their
+id. Call each function inside a transaction.
+
+No index has the ids of messages. But postbag_id has a digest of each id with
+its gateway and source, even if a handler has taken the message. So a search
+tries each gateway with its usual source. For other sources, and for ids that
+are spelled differently, it reads the newest rows.
+"""
+import json
+import uuid
+from typing import NamedTuple
+
+from ..db.database import Database, Row, json_array
+from ..db.sqlite import Sqlite
+from ..model import DEFAULT_CONSUMER, Message
+from . import history, ids, messages
+from .listing import FLEET_MARK
+from .overview import Record
+from .words import Words, escaped, fold, is_unusual
+
+NEWEST_ROWS = 20_000
+STEP_GATEWAYS = 2000
+MOST = 50
+SOURCE = "/gateways/"
+# The sources of status_view.GATEWAYS, each with its column for the name.
+NAMES = ("name FROM postbag_gateway WHERE",
+         "gateway FROM postbag_command WHERE state = 'waiting' AND",
+         "gateway FROM postbag_command WHERE state = 'unknown' AND",
+         "gateway FROM postbag_dead WHERE",
+         "gateway FROM postbag_consumer_dead WHERE",
+         "gateway FROM postbag_postponed WHERE")
+# This is ids.digest for each gateway. PostgreSQL sorts the array, and so reads
+# each page of the index at most once.
+PROBE = f"""SELECT name FROM postbag_gateway WHERE number IN (
+  SELECT gateway FROM postbag_id WHERE digest = ANY(ARRAY(
+    SELECT CAST(encode(substr(sha256(name || ? || name || ?), 1, 16), 'hex')
+      AS uuid)
+    FROM (SELECT convert_to(name, 'UTF8') AS name FROM postbag_gateway
+      LIMIT ?) AS names))) LIMIT {MOST}"""
+
+
+class Names(NamedTuple):
+    """The gateways whose name matches."""
+    condition: str  # for a column `gateway`
+    values: Row
+    exact: str | None
+
+
+class Key(NamedTuple):
+    """What identifies a message."""
+    gateway: str
+    source: str
+    id: str
+
+
+def names(db: Database, words: Words) -> Names | None:
+    """None if no name matches."""
+    values = words.in_ascii("name")[1]
+    unusual = [name for name, in db.run(" UNION ".join(
+        f"SELECT {each} {is_unusual(each.split()[0])}" for each in NAMES))
+        if isinstance(name, str) and words.match(name)]
+    shortest: list[str] = []
+    for each in NAMES:
+        column = each.split()[0]
+        shortest = shortest or [name for name, in db.run(
+            f"SELECT {each} {words.in_ascii(column)[0]}"
+            f" ORDER BY length({column}) LIMIT 1", *values)]
+    if not unusual and not shortest:
+        return None
+    return Names(
+        f"({words.in_ascii('gateway')[0]} OR gateway {{among}})",
+        (*values, json_array(unusual)),
+        next((name for name in shortest + unusual
+              if fold(str(name)) == words.folded), None))
+
+
+def is_uuid(typed: str) -> bool:
+    """Whether this can be an id that Postbag has given to a message."""
+    return messages.usual_spelling("".join(fold(typed).split())) is not None
+
+
+def spellings(typed: str) -> list[str]:
+    """The ids that someone who has typed this most likely means."""
+    usual = messages.usual_spelling("".join(fold(typed).split()))
+    return list(dict.fromkeys(filter(None, (
+        usual, typed, fold(typed), typed.upper(),
+        usual and uuid.UUID(usual).hex))))
+
+
+def commands(db: Database, typed: str, is_thorough: bool) -> list[Record]:
+    """The commands with this id, and those that the fleet has got under it."""
+    if found := history.commands(
+            db, "id {among}", json_array(map(db.storable, spellings(typed)))):
+        return [each for each in found if each["id"] == typed] or found
+    folded = fold(typed)
+    start = escaped(folded) if folded.isascii() else ""
+    return [each for each in history.commands(
+        db, f"{_newest('postbag_command', is_thorough)}"
+        " AND (id {like} ? ESCAPE '!' OR id {like} ? ESCAPE '!'"
+        f" OR {is_unusual('id')}) ORDER BY number + 0 DESC"
+        f" LIMIT {NEWEST_ROWS}", start, f"{start}{FLEET_MARK}%")
+        if folded in (fold(str(each["id"])),
+                      fold(str(each["id"])).rpartition(FLEET_MARK)[0])]
+
+
+def command_names(db: Database) -> list[str]:
+    """Some names that the fleet's newest commands have."""
+    return [str(name) for name, in db.run(
+        "SELECT DISTINCT name FROM postbag_command"
+        f" WHERE {_newest('postbag_command', False)} LIMIT {STEP_GATEWAYS}")]
+
+
+def fleet_messages(db: Database, typed: str, is_thorough: bool) -> list[Key]:
+    """The messages with this id. Unless `is_thorough`, only a UUID is worth
+    asking for each gateway of a large fleet."""
+    if found := _in_tables(db, typed, False):
+        return found
+    is_usual = is_uuid(typed)
+    most = history.NEWEST if is_usual or is_thorough else STEP_GATEWAYS
+    for id_ in spellings(typed)[:1 if is_usual else 2]:
+        for consumer in _consumers(db, is_thorough):
+            if gateways := _probe(db, id_, ids.scope(consumer), most):
+                return [Key(name, SOURCE + name, id_) for name in gateways]
+    return _in_tables(db, typed, True) if is_thorough else []
+
+
+def gateway_message(db: Database, gateway: str, typed: str,
+                    source: str | None = None) -> Key | None:
+    """Finds the source and the spelling of a message that this gateway has
+    sent, if the server remembers its id."""
+    sources = [source] if source is not None else [SOURCE + gateway, *(
+        last["source"] for last in messages.newest(db, gateway, 1))]
+    keys = {ids.digest(Message(gateway, "", {"source": each, "id": id_}, b""),
+                       ids.scope(consumer)): Key(gateway, each, id_)
+            for each in sources for id_ in spellings(typed)
+            for consumer in _consumers(db, True)}
+    return next((keys[each] for each in _known(db, list(keys))), None)
+
+
+def is_small(db: Database) -> bool:
+    """Whether a search that is not thorough has covered everything."""
+    tables = {"postbag_command": NEWEST_ROWS, "postbag_gateway": STEP_GATEWAYS,
+              **{each.table: NEWEST_ROWS for each in history.PLACES.values()}}
+    return not any(db.run(
+        f"SELECT 1 WHERE (SELECT max(number) FROM {table})"
+        f" - (SELECT min(number) FROM {table}) >= {most}")
+        for table, most in tables.items())
+
+
+def _newest(table: str, is_thorough: bool) -> str:
+    return "true" if is_thorough else (
+        f"number BETWEEN (SELECT max(number) - {NEWEST_ROWS} FROM {table})"
+        f" AND (SELECT max(number) FROM {table})")
+
+
+def _consumers(db: Database, is_thorough: bool) -> list[str]:
+    """Each consumer gets every message, so the one that has run the longest
+    knows the most ids."""
+    found = [name for name, in db.run(
+        "SELECT name FROM postbag_consumer ORDER BY started_ms, name")]
+    if is_thorough or is_small(db):
+        return list(dict.fromkeys([*found, DEFAULT_CONSUMER, *(
+            name for name, in db.run("SELECT consumer FROM postbag_setup"))]))
+    return found[:1] or [DEFAULT_CONSUMER]
+
+
+def _in_tables(db: Database, typed: str, is_thorough: bool) -> list[Key]:
+    wanted = {fold(each) for each in spellings(typed)}
+    id_ = spellings(typed)[0]
+    found = []
+    for place in history.PLACES.values():
+        rows = f"{place.table} WHERE {_newest(place.table, is_thorough)}"
+        if place.state == "stored":
+            found += [Key(*row) for row in db.run(
+                f"SELECT gateway, source, id FROM {rows} AND id {{like}} ?"
+                f" ESCAPE '!' LIMIT {MOST}", escaped(db.storable(id_)))]
+            continue
+        member = escaped(json.dumps({"id": id_})[1:-1])
+        for gateway, text in db.run(
+                f"SELECT gateway, {history.TEXT} FROM {rows} AND"
+                f" {history.TEXT} {{like}} ? ESCAPE '!' AND length("
+                f"{history.TEXT}) <= {history.MAX_ATTRIBUTES} LIMIT {MOST}",
+                f"%{member}%"):
+            given = Message(gateway, "", json.loads(text), b"")
+            found.append(Key(gateway, given.source, given.id or ""))
+    return [key for key in dict.fromkeys(found) if fold(key.id) in wanted]
+
+
+def _probe(db: Database, id_: str, ending: str, most: int) -> list[str]:
+    """The gateways that have sent this id with their usual source."""
+    if not isinstance(db, Sqlite):
+        return [name for name, in db.run(
+            PROBE, f"\0{SOURCE}".encode(), f"\0{id_}{ending}".encode(), most)]
+    found: list[str] = []
+    last = 0
+    while most > 0 and (rows := db.run(
+            "SELECT number, name FROM postbag_gateway WHERE number > ?"
+            f" ORDER BY number LIMIT {STEP_GATEWAYS}", last)):
+        gateways = {ids.digest(Message(
+            name, "", {"source": f"{SOURCE}{name}", "id": id_}, b""), ending):
+            name for _, name in rows}
+        found += [gateways[each] for each in _known(db, list(gateways))]
+        last, most = rows[-1][0], most - len(rows)
+    return found[:MOST]
+
+
+def _known(db: Database, digests: list[str | None]) -> list[str]:
+    return [digest for digest, in db.run(
+        "SELECT value->>0 FROM {rows} WHERE (SELECT true FROM postbag_id"
+        " WHERE digest = (value->>0){as_digest})",
+        json_array([each] for each in digests))]

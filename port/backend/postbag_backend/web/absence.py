@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: MIT
+"""Says where a missing message can be, and what the server can rule out."""
+from ..db.database import Database
+from ..report import plural
+from ..store import messages
+from ..store.overview import Record
+from . import queries
+from .layout import badge, section
+from .markup import Html, exact_time, join, prose
+
+COLUMNS = ("It may be", "Verdict:state", "Why:wide")
+POSSIBLE, RULED_OUT, NO_SIGN = "possible", "ruled out", "no sign"
+TAKEN = "Taken by a handler, the application or pruning"
+Cause = tuple[str, str, object]  # what it is, the verdict, and why
+
+
+def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
+    """Inside a transaction, explains a list of the gateway with this record.
+    The list may be narrowed to the messages since a time."""
+    last_ms = row and row["message_ms"]
+    taken: list[Cause]
+    if row and last_ms is None:
+        taken = [(TAKEN, RULED_OUT, "The server has had no message from this"
+                  " gateway since it has known it.")]
+    elif last_ms and last_ms < from_ms:
+        taken = [(TAKEN, RULED_OUT, join(
+            "Nothing has arrived from this gateway since ", exact_time(last_ms),
+            ", which is before this period."))]
+    else:
+        taken = [_handler(db), (
+            "Deleted by the application", POSSIBLE, "An application may delete"
+            " each message that it has read. Enter the message's id above: the"
+            " server remembers those that have arrived."), _pruned(db, from_ms)]
+    return _section("If a message is missing here", db, row, taken)
+
+
+def of_id(db: Database, row: Record | None) -> Html:
+    """Inside a transaction, explains an id that the server does not know."""
+    return _section("Where it can be", db, row, [(
+        TAKEN, RULED_OUT if row and row["message_ms"] is None else "only if old",
+        prose("The server would still know its id. It forgets ids after"
+              " `--keep-days`, by default 90 days. It also finds none if the"
+              " id is mistyped, or if the gateway has changed its `source`."))])
+
+
+def _section(title: str, db: Database, row: Record | None,
+             taken: list[Cause]) -> Html:
+    causes = [_waiting(row), _given_up(row), *taken, _restored(db, row)]
+    return section(title, None, COLUMNS, [
+        (cause, badge(verdict, "ok" if verdict == RULED_OUT else ""), why)
+        for cause, verdict, why in causes], "")
+
+
+def _waiting(row: Record | None) -> Cause:
+    title = "Still on the gateway, or on its way"
+    pending = row and queries.reported_count(row, "pending")
+    if not row or pending is None:
+        return title, POSSIBLE, "The gateway has not reported its backlog."
+    unconfirmed = queries.reported_count(row, "unconfirmed")
+    return title, POSSIBLE, join(
+        "Its last report arrived at ", exact_time(row["reported_ms"]),
+        f", and counted {plural(pending, 'waiting message')}",
+        f" and {unconfirmed:,} without a receipt" if unconfirmed else None,
+        ". Newer messages may wait there too.")
+
+
+def _given_up(row: Record | None) -> Cause:
+    title = "Given up by the gateway"
+    counts = {member: row and queries.reported_count(row, member)
+              for member in ("held", "dead", "dropped")}
+    if None in counts.values():
+        return title, POSSIBLE, "The gateway has not reported its losses."
+    if not any(counts.values()):
+        return title, NO_SIGN, ("Its last report counted no held, dead or"
+                                " dropped message.")
+    return title, POSSIBLE, "Its last report counted " + ", ".join(
+        f"{count:,} {member}" for member, count in counts.items() if count
+    ) + "."
+
+
+def _handler(db: Database) -> Cause:
+    title, handlers = "Taken by a handler", messages.handlers_of(db)
+    if messages.only_handlers(db):
+        return title, POSSIBLE, ("A handler gets the messages, so none are"
+                                 " stored. This is normal.")
+    if "" in handlers.values():
+        return title, NO_SIGN, ("The server stores each message, unless it ran"
+                                " only with a handler at that time.")
+    return title, POSSIBLE, "The server does not know whether it has one."
+
+
+def _pruned(db: Database, from_ms: int) -> Cause:
+    """Pruning deletes the oldest messages first."""
+    title, oldest = "Pruned because of its age", queries.oldest_message(db)
+    if not oldest:
+        return title, POSSIBLE, "The server has no stored message at all."
+    number, oldest_ms = oldest
+    if number == 1:
+        return title, RULED_OUT, "The fleet's first message is still stored."
+    return title, RULED_OUT if from_ms > oldest_ms else POSSIBLE, join(
+        "That can only concern messages that arrived before ",
+        exact_time(oldest_ms), ".")
+
+
+def _restored(db: Database, row: Record | None) -> Cause:
+    title = "Lost in a restore of the server"
+    if row and {"may_lack", "lost_confirmed"} & set(row["problems"]):
+        return title, POSSIBLE, "The gateway's overview gives the period."
+    if break_ms := queries.last_break_ms(db):
+        return title, POSSIBLE, join(
+            "The database may have been restored before ", exact_time(break_ms),
+            ". No loss is known for this gateway.")
+    return title, NO_SIGN, "The server has noticed no restore."

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: MIT
+"""What surrounds each page: the search form and the back end's alarms."""
+from dataclasses import dataclass
+
+from .. import alarms
+from ..db.database import Database
+from ..remedies import Alarm
+from ..store import consumers
+from ..store.overview import Record
+from .layout import error_text
+from .markup import Html, date, join, prose, tag
+from .server import Response
+
+MAX_ALARMS = 8
+REFRESH_S = 30
+DEAF = ("The server cannot hear any gateway now, because no worker listens.",
+        " This page shows only what came before. A gateway may have failed"
+        " since, and its new messages and commands wait.")
+
+
+class BadAddress(Exception):
+    """The query is not valid. The text says why."""
+
+
+@dataclass(frozen=True)
+class Situation:
+    """The state of the back end itself."""
+    now_ms: int
+    workers: list[Record]
+    alarms: list[Alarm]
+
+    @property
+    def is_listening(self) -> bool:
+        """Whether the server would notice that a gateway comes or goes."""
+        return any(each["state"] == "running" for each in self.workers)
+
+
+def read(db: Database) -> Situation:
+    """Call this outside a transaction."""
+    with db.transaction(write=False):
+        now_ms = db.now_ms()
+    return Situation(now_ms, consumers.workers(db), alarms.read(db))
+
+
+def document(now: Situation | None, title: str, *content: object,
+             search: str = "", status: int = 200, reloads: bool = False,
+             shows_remedies: bool = False, root: str = "./") -> Response:
+    """A whole page. `root` leads from its address to the first page."""
+    head = tag(
+        "head", tag("meta", charset="utf-8"),
+        tag("meta", name="viewport",
+            content="width=device-width, initial-scale=1"),
+        tag("title", f"{title} · Postbag"),
+        tag("link", rel="icon", href="data:,"),
+        tag("link", rel="stylesheet", href=f"{root}style.css"),
+        tag("script", src=f"{root}reload.js", data_seconds=REFRESH_S, defer="")
+        if reloads else None)
+    form = tag(
+        "form", tag("input", type="search", name="q", value=search,
+                    placeholder="Gateway, id or problem", aria_label="Search",
+                    maxlength=255, autocapitalize="none"),
+        tag("button", "Search"), action=root, role="search")
+    body = tag(
+        "body", tag("header", tag("div", tag("a", "Postbag", href=root), form)),
+        tag("main", now and _alarms(now, shows_remedies), *content),
+        now and _footer(now))
+    return Response("<!DOCTYPE html>" + tag("html", head, body, lang="en"),
+                    status, "text/html")
+
+
+def notice(now: Situation | None, title: str, text: object, status: int,
+           root: str = "./") -> Response:
+    """A page with only a title and a short text. Without the database it
+    reloads, so that an open page outlasts the outage."""
+    return document(now, title, tag("h1", title),
+                    tag("p", text, class_="card"), status=status,
+                    reloads=now is None, root=root)
+
+
+def redirect(location: str) -> Response:
+    """Sends the browser to this relative address."""
+    return Response("", 302, location=location)
+
+
+def _footer(now: Situation) -> Html:
+    """The style sheet shows the second part once the page has aged."""
+    again = tag("a", "Reload", href="")
+    return join(
+        tag("footer", f"As of {date(now.now_ms)}. ", again),
+        tag("aside", f"This page is from {date(now.now_ms)}. ", again))
+
+
+def _alarms(now: Situation, is_open: bool) -> Html | None:
+    parts = [] if now.is_listening else [tag("p", tag("b", DEAF[0]), DEAF[1])]
+    parts += [tag(
+        "details",
+        tag("summary", error_text(each.text[0].upper() + each.text[1:])),
+        tag("p", each.problem.meaning, " ",
+            prose(each.problem.advice(has_shell=False))),
+        open="" if is_open else None) for each in now.alarms[:MAX_ALARMS]]
+    if (more := len(now.alarms) - MAX_ALARMS) > 0:
+        parts.append(tag("p", prose(
+            f"`postbag-backend status` lists {more:,} more.")))
+    return tag("div", *parts, class_="alarm", role="alert") if parts else None

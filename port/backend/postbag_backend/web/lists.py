@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: MIT
+"""The tables of messages and of commands."""
+from ..store.command_facts import Facts
+from ..store.history import Found
+from ..store.overview import Record
+from . import story
+from .frame import Situation
+from .layout import (badge, command_link, error_text, foreign, gateway_link,
+                     identifier, name, section)
+from .markup import Html, exact_time, join, number, tag, url
+
+# For each of history.PLACES, the title and a note.
+PLACES = {
+    "postponed": ("Postponed messages", "arrived, and to be tried again"),
+    "dead": ("Dead letters", "arrived, but not applied"),
+    "named": ("Dead letters of named consumers", "arrived, but not applied"),
+    "stored": ("Stored messages", None)}
+MESSAGES = ("Topic", "Event", "Arrival", "Bytes:number", "Consumer",
+            "Error:wide")
+COMMANDS = ("Command", "Gateway", "State:state", "What happened:wide",
+            "Created", "Outcome")
+
+
+def messages(place: str, rows: list[Record], empty: object,
+             *after: object) -> Html:
+    """The section for one of PLACES."""
+    return section(*PLACES[place], MESSAGES, [_message(row) for row in rows],
+                   empty, *after)
+
+
+def commands(title: str, note: object, found: list[Facts], now: Situation,
+             empty: object, *after: object, with_gateway: bool = False) -> Html:
+    """A section with these commands."""
+    return section(title, note, COMMANDS,
+                   [_command(each, now, with_gateway) for each in found], empty,
+                   *after)
+
+
+def event_time(row: Record) -> object:
+    """When the gateway made a message, with any doubt about that."""
+    if row["time_ms"] is None:
+        return "not known"
+    return join(exact_time(row["time_ms"]), join(" ", tag(
+        "small", "by a doubtful clock")) if row["is_doubtful"] else None)
+
+
+def cut_off(found: Found) -> Html | None:
+    """Says that a search has not reached the end."""
+    if not found.is_cut:
+        return None
+    reached = exact_time(found.reached_ms)
+    return tag("p", "The search was cut off, so that it does not slow the"
+               " server. ", reached and join("It went back to ", reached, ". "),
+               "Older entries may match. Search further, or give a period.",
+               class_="card warning")
+
+
+def _message(row: Record) -> tuple[object, ...]:
+    topic = foreign(row["topic"])
+    if row["id"]:
+        topic = tag("a", topic, href=url(
+            "message", gateway=row["gateway"], source=row["source"],
+            id=row["id"]))
+    return (
+        join(topic, tag("small", identifier(row["id"])) if row["id"] else None,
+             row["command"] and tag("small", command_link(
+                 row["command"], "Reply to a command"))),
+        event_time(row), exact_time(row["received_ms"]), number(row["bytes"]),
+        foreign(row["consumer"]),
+        join(badge("retrying") if row["retry"] else None,
+             error_text(row["error"])))
+
+
+def _command(facts: Facts, now: Situation,
+             with_gateway: bool) -> tuple[object, ...]:
+    row, told = facts.row, story.tell(facts, now)
+    return (
+        join(command_link(row["id"], name(row["name"])),
+             tag("small", identifier(row["id"]))),
+        gateway_link(row["gateway"]) if with_gateway else None,
+        badge(row["state"], told.tone),
+        join(told.summary, tag("small", foreign(row["detail"]))
+             if row["state"] == "rejected" and row["detail"] else None),
+        exact_time(row["created_ms"]), exact_time(row["settled_ms"]))

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: MIT
+"""One search for gateways, problems, commands and messages."""
+from .. import remedies
+from ..db.database import Database, Row
+from ..store import command_facts, lookup, overview
+from ..store.words import Words
+from . import frame, gateway_list, lists, problems
+from .layout import gateway_link, identifier, links, section, titled
+from .markup import Html, join, tag, url
+from .queries import ROWS
+from .server import Query, Response
+
+# A gateway of `overview.read` has the problem `away` in each of these cases.
+NEVER_SEEN = "contact_ms IS NULL AND dead_letters = 0"
+NOT_STARTED = "contact_ms IS NOT NULL AND backlog IS NULL"
+SPECIAL = {"never_seen": NEVER_SEEN, "not_started": NOT_STARTED}
+STATES = {"ok": "severity = 0", "online": "online", "offline": "NOT online",
+          "warning": "severity = 1", "critical": "severity = 2"}
+MIN_LETTERS = 4  # Nearly each sentence has any shorter text.
+
+
+def render(db: Database, query: Query, show: str) -> Response:
+    """The page for the query's `q`. With `all`, it takes the time to read
+    whole tables. A single command or message opens at once."""
+    typed, page = query["q"].strip(), gateway_list.page_number(query)
+    words, is_thorough = Words(typed), "all" in query
+    now = frame.read(db)
+    with db.transaction(write=False):
+        names = lookup.names(db, words) if words else None
+        search = _condition(words, names, now)
+        commands = lookup.commands(db, typed, is_thorough) if words else []
+    gateways = overview.read(db, *gateway_list.limits(page), show,
+                             search)[1] if search else []
+    with db.transaction(write=False):
+        if len(commands) == 1:  # It may have the id of the message behind it.
+            keys = list(filter(None, [lookup.gateway_message(
+                db, str(commands[0]["gateway"]), typed)]))
+        elif words and not commands and (is_thorough or not gateways):
+            keys = lookup.fleet_messages(db, typed, is_thorough)
+        else:
+            keys = []
+        is_complete = is_thorough or lookup.is_small(db)
+    if not gateways and page == 1 and len(commands) + len(keys) == 1:
+        return frame.redirect(url("command", id=commands[0]["id"]) if commands
+                              else url("message", **keys[0]._asdict()))
+    parts = [
+        _commands(db, commands, typed, now) if commands and page == 1 else None,
+        _messages(keys) if keys and page == 1 else None,
+        tag("p", "Open the gateway ", gateway_link(names.exact), ".",
+            class_="card")
+        if names and names.exact and len(gateways) > 1 else None,
+        gateway_list.render("Gateways", gateways, page, now, q=typed, show=show)
+        if gateways or page > 1 else None]
+    return frame.document(
+        now, "Search", tag("h1", "Search"),
+        *parts if any(parts) else [_nothing(typed, is_complete)], search=typed)
+
+
+def _condition(words: Words, names: lookup.Names | None,
+               now: frame.Situation) -> tuple[str, Row] | None:
+    """Selects the gateways whose name, state or problem matches."""
+    conditions = [names.condition] if names else []
+    if words.folded in STATES and (now.is_listening
+                                   or words.folded not in ("ok", "online")):
+        conditions.append(STATES[words.folded])
+    for each in remedies.TABLE.values():
+        name = each.shown_as or each.name
+        if name in remedies.PROBLEMS and _is_meant(words, each):
+            conditions.append(f"{overview.HAS_PROBLEM.format(name)}"
+                              f" AND {SPECIAL.get(each.name, 'true')}")
+    if not conditions:
+        return None
+    return " OR ".join(conditions), names.values if names else ()
+
+
+def _is_meant(words: Words, problem: remedies.Problem) -> bool:
+    past = f"earlier: {problems.PAST}" * problem.is_event
+    began = "began to differ" * (problem.name == "settings_differ")
+    return words.folded == problem.name or (
+        len(words.folded) >= MIN_LETTERS and words.match(
+            f"{problem.name} {past} {began} {problem.meaning}"))
+
+
+def _commands(db: Database, found: list[overview.Record], typed: str,
+              now: frame.Situation) -> Html:
+    return lists.commands(
+        "Commands", f"the newest {ROWS}" if len(found) > ROWS else None,
+        command_facts.read(db, found[:ROWS]), now, "",
+        links(("All of them", url("commands", text=typed)))
+        if len(found) > ROWS else None, with_gateway=True)
+
+
+def _messages(keys: list[lookup.Key]) -> Html:
+    return section("Messages", None, ("Id", "Gateway"), [
+        (tag("a", identifier(key.id), href=url("message", **key._asdict())),
+         gateway_link(key.gateway)) for key in keys], "")
+
+
+def _nothing(typed: str, is_complete: bool) -> Html:
+    further = None if is_complete else tag(
+        "p", "The fleet is large, so an id that is no UUID, or that is spelled"
+        " differently, was sought only among the newest messages and commands. ",
+        tag("a", "Search everything", href=url("", q=typed, all=1)), ".")
+    return titled("Nothing was found", None, tag(
+        "div", tag("p", "No gateway, problem, command or message matches. An"
+                   " id must be complete."), further,
+        tag("p", join(
+            tag("b", "That does not prove that a message was never made, or"
+                " that a command has not run."),
+            " A message may still wait on its gateway. The server also forgets"
+            " the ids of old messages, by default after 90 days, and old"
+            " commands can be deleted.")),
+        tag("p", "For a message, search for its gateway, and enter the id"
+            " under Messages. That page says what the server can rule out."),
+        class_="card"))
