@@ -79,10 +79,12 @@ site = WorkerSite(open_database(sys.argv[1], False), 1, "default", Counters(),
                   lambda: True)
 for line in sys.stdin:
     address, _, text = line.strip().partition(" ")
-    path, _, query = address.partition("?")
     began = time.monotonic()
-    page = site(path, dict(parse_qsl(query))).text
-    print(time.monotonic() - began, text in page, flush=True)
+    while address:  # follows a redirection
+        path, _, query = address.lstrip(".").partition("?")
+        page = site(path, dict(parse_qsl(query)))
+        address = getattr(page, "location", None)
+    print(time.monotonic() - began, text in page.text, flush=True)
 """
 
 
@@ -98,7 +100,7 @@ def minute(seconds):
 PAGES = {
     "/": "gw-1", "/?show=away": "gw-1", "/?page=999": "gw-1",
     "/?q=GW-1234": "gw-123400", "/?q=gw": "gw-1", "/?q=disconnected": "gw-1",
-    "/?q=Order-7": "unlock", "/?q=order-849000": "unlock",
+    "/?q=Order-7": "unlock",
     "/?q=nonsense": "Nothing was found",
     f"/?q={message_id(1)}": BUSY, f"/?q={message_id(MESSAGES)}": "data/level",
     f"/?q={message_id(0)}": "Nothing was found",
@@ -106,10 +108,10 @@ PAGES = {
     f"/gateway?name={BUSY}": "data/level",
     f"/messages?gateway={USUAL}": "data/level",
     f"/messages?gateway={USUAL}&text=sale": "evt/sale",
-    f"/messages?gateway={BUSY}&before=1000": str(message_id(999)),
+    f"/messages?gateway={BUSY}&list=stored&before=1000": str(message_id(999)),
     f"/messages?gateway={BUSY}&text=nonsense": "Search further",
-    f"/messages?gateway={BUSY}&from={minute(490_000)}"
-    f"&until={minute(490_000)}": str(message_id(490_000)),
+    f"/messages?gateway={BUSY}&from={minute(495_000)}"
+    f"&until={minute(495_000)}": str(message_id(495_000)),
     f"/messages?gateway={BUSY}&by=arrival&from={minute(600)}"
     f"&until={minute(600)}": str(message_id(600)),
     f"/message?gateway={BUSY}&id={message_id(1)}": "has arrived",

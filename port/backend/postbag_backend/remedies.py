@@ -95,6 +95,10 @@ def find(name: str, gateway: Mapping[str, Any] | None = None) -> Problem:
     if name == "away" and "contact_ms" in record and not any(map(
             record.get, ("contact_ms", "reported_ms", "dead_letters"))):
         return TABLE["never_seen"]
+    if name == "away" and record.get("contact_ms") and all(
+            record.get(key, 0) is None
+            for key in ("reported_ms", "message_ms", "backlog")):
+        return TABLE["not_started"]
     return PROBLEMS.get(name) or Problem(
         name, "", f"The gateway reports the problem {name}.",
         "Upgrade the back end, which does not know this problem.",

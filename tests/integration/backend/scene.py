@@ -68,6 +68,16 @@ def command(db, gateway, name, state="waiting", detail=None, minutes=0):
                None if state == "waiting" else minutes * 59000)
 
 
+def listen(db):
+    """Adds a worker that counts as running for the rest of the test."""
+    with db.transaction():
+        consumers.register(db, "default")
+        db.run("INSERT INTO postbag_worker(id, consumer, host, version,"
+               " started_ms, heartbeat_ms) SELECT 'w', 'default', 'app-1',"
+               " '0', 0, 0 WHERE NOT EXISTS (SELECT 1 FROM postbag_worker)")
+        db.run("UPDATE postbag_worker SET heartbeat_ms = {now} + 3600000")
+
+
 def ordinary(db):
     reports = {
         "pump-0412": (18204, {"age": "WARNING", "pressure": "CRITICAL"}),
@@ -92,7 +102,7 @@ def ordinary(db):
                " WHEN 'meter-2210' THEN 11000000 ELSE number * 13000 END")
         db.run("UPDATE postbag_report SET reported_ms = (SELECT contact_ms"
                " FROM postbag_gateway WHERE number = gateway) - 140000")
-        db.run("INSERT INTO postbag_consumer(name) VALUES ('default')")
+        consumers.register(db, "default")
         for host in "app-1", "app-2":
             db.run("INSERT INTO postbag_worker(id, consumer, host, version,"
                    " started_ms, heartbeat_ms) VALUES (?, 'default', ?,"

@@ -3,7 +3,6 @@
 can still run."""
 import contextlib
 import json
-import re
 import subprocess
 import sys
 import tempfile
@@ -15,7 +14,7 @@ import test_page
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.report import date
 from postbag_backend.store import schema
-from postbag_backend.web.markup import utc
+from postbag_backend.web import markup
 from postbag_backend.worker import prune
 
 EARLY, LATE = 4_000_000_000_000, 5_000_000_000_000
@@ -51,11 +50,9 @@ class Case(test_page.Case):
 
     def assert_shown(self, expected):
         self.assert_listed(expected)
-        page = self.get("/gateway?name=a")
         for name, ms in expected.items():
-            cell = re.search(f'>{name}<.*?"Expires">(.*?)</td>', page)[1]
-            self.assertIn(utc(ms) if isinstance(ms, int) else ms or "never",
-                          cell)
+            text = markup.date(ms) if isinstance(ms, int) else ms or "none"
+            self.assertIn(f"Deadline {text}", self.text(f"/command?id={name}"))
 
 
 class Deadlines:
@@ -76,7 +73,7 @@ class Deadlines:
     def test_pages_say_that_a_deleted_command_may_still_run(self):
         self.add("one", None)
         for path in "/", "/gateway?name=a":
-            self.assertRegex(self.text(path), "may still run.*Wait.*hardware"
+            self.assertRegex(self.text(path), "may still run.*wait.*machine"
                              ".*Deleting a command does not stop it")
 
     def test_saved_deadline_goes_with_its_command(self):

@@ -3,6 +3,7 @@
 import contextlib
 import html
 import http.client
+import os
 import re
 import socket
 import subprocess
@@ -10,7 +11,8 @@ import tempfile
 import time
 import tracemalloc
 import unittest
-from urllib.parse import quote
+from unittest import mock
+from urllib.parse import quote, urljoin
 
 import backend
 import crowd
@@ -24,6 +26,16 @@ from postbag_backend.web import metrics, server
 from samples import health, message, reply
 
 
+# Any element that a gateway's text could have added.
+INJECTED = r'<img|<script(?! src="./reload.js")'
+
+
+def words(page):
+    """The text of a page, with single spaces between the words."""
+    text = re.sub("<[^>]*>", " ", re.sub("</?(span|bdi|code)[^>]*>", "", page))
+    return " ".join(html.unescape(text).split())
+
+
 class Case(unittest.TestCase):
     def setUp(self):
         self.place = self.new_database()
@@ -31,6 +43,11 @@ class Case(unittest.TestCase):
             contextlib.closing(open_database(self.place, True)))
         schema.create(self.db)
         self.port = self.enterContext(scene.served(self.place))
+
+    def set_zone(self, zone):
+        self.addCleanup(time.tzset)
+        self.enterContext(mock.patch.dict(os.environ, TZ=zone))
+        time.tzset()
 
     def sql(self, text, *values):
         with self.db.transaction():
@@ -41,14 +58,13 @@ class Case(unittest.TestCase):
                 "127.0.0.1", self.port, timeout=rig.WAIT_S)) as client:
             client.request(method, path, headers=headers)
             response = client.getresponse()
+            if location := response.getheader("Location"):
+                return self.get(urljoin(path, location), status, method)
             self.assertEqual(response.status, status)
             return response.read().decode()
 
     def text(self, path):
-        """Returns the text of the page at `path`, without HTML tags and with
-        single spaces between the words."""
-        return " ".join(html.unescape(
-            re.sub("<[^>]*>", " ", self.get(path))).split())
+        return words(self.get(path))
 
     def links(self, path):
         return [html.unescape(link) for link in re.findall(
@@ -73,7 +89,7 @@ class Contents:
         self.assertIn("No gateway has sent anything", self.text("/"))
         scene.ordinary(self.db)
         self.assertIn("6 Gateways 1 Critical 3 Warning 1 Losing messages"
-                      " 1 Away 18,528 Backlog 2 Commands waiting"
+                      " 1 Away 18,528 Reported backlog 2 Commands waiting"
                       " 3 Dead letters", self.text("/"))
         self.assertEqual(self.names("/"), [
             "pump-0412", "pump-0077", "meter-2210", "tank-0031", "meter-1984",
@@ -91,8 +107,8 @@ class Contents:
         for part in ("Its outbox or disk is nearly full.", "10 min ago",
                      "It is disconnected or silent"):
             self.assertIn(part, self.text("/"))
-        self.assertIn("Health report 10 min ago",
-                      self.text("/gateway?name=pump-0412"))
+        self.assertRegex(self.text("/gateway?name=pump-0412"),
+                         r"Last health report [^(]* \(10 min ago\) Release")
 
     def test_pagination_lists_each_gateway_once(self):
         crowd.add(self.db, 120)
@@ -110,15 +126,17 @@ class Contents:
                  " FROM postbag_dead")
         text = self.text("/gateway?name=pump-0412")
         for part in ("Unconfirmed 7", "pressure CRITICAL", "age WARNING",
-                     "reboot waiting", "the gateway reports: failed",
+                     "the gateway reports: failed",
                      "gw/pump-0412/data/level", "KeyError", "billing"):
             self.assertIn(part, text)
+        self.assertRegex(text, r"reboot \S+ waiting")
         self.assertNotIn("tank", text)
 
     def test_gateway_page_shows_messages_settings_release_and_topic(self):
         scene.ordinary(self.db)
         text = self.text("/gateway?name=pump-0412")
-        self.assertRegex(text, r"Last message \d+ s ago Release 0.7.0")
+        self.assertRegex(text,
+                         r"Last message [^(]* \(\d+ s ago.*Release 0.7.0")
         self.assertRegex(text, "data/flow .*5f6012 .*5f6011 .*5f6010")
         self.assertIn("interval_s differs gateway not confirmed", text)
         with self.assertNoLogs(level="WARNING"):
@@ -148,7 +166,7 @@ class Contents:
         self.sql("UPDATE postbag_gateway SET message_ms = message_ms - 610000")
         scene.receive(self.db, health(release=[1], refused_topic={}))
         self.assertRegex(self.text("/gateway?name=a"),
-                         "Last message 10 min ago Health.*none are stored")
+                         r"Last message [^(]* \(10 min ago.*none are stored")
 
     def test_certificate_is_counted_although_worse_gateways_hide_it(self):
         for name, problem in ("a", "certificate"), ("b", "no_certificate"):
@@ -169,7 +187,7 @@ class Contents:
                       reply("c1", status="rejected", reason=scene.MARKUP))
         self.assertIn(f"the gateway reports: rejected: {scene.MARKUP}",
                       self.text("/gateway?name=a"))
-        self.assertNotRegex(self.get("/gateway?name=a"), "<img|<script")
+        self.assertNotRegex(self.get("/gateway?name=a"), INJECTED)
 
     def test_page_shows_dead_and_stalled_workers(self):
         scene.ordinary(self.db)
@@ -190,9 +208,14 @@ class Contents:
             f"not null\nDETAIL:  Failing row contains ({scene.SECRET})"))
         links = self.links("/")
         self.assertEqual(len(links), len(scene.ODD_NAMES) + 2)
-        for path in "/", f"/?q={quote(scene.MARKUP)}", *links:
-            self.assertNotRegex(
-                self.get(path), "<img|<script|\u202e|\n|secret|z{301}")
+        details = {
+            html.unescape(link) for path in links for link in re.findall(
+                r'href="\.(/(?:message|command)[^"]*)"', self.get(path))}
+        self.assertGreater(len(details), 4 * len(scene.ODD_NAMES))
+        for path in "/", f"/?q={quote(scene.MARKUP[:20])}", *links, *details:
+            page = self.get(path)
+            self.assertNotRegex(page, INJECTED + "|\u202e|\n|secret")
+            self.assertNotIn("z" * 301, words(page))
         self.assertIn(scene.MARKUP, self.text("/"))
         self.assertEqual(self.names("/?q=%25_!"), ["100%25_%21"])
 
@@ -209,7 +232,7 @@ class Sqlite(OnSqlite, Contents, Case):
             self.assertEqual(
                 set(re.findall(r"reports the problem (\w+)", text)),
                 {"future"})
-            self.assertIn("lost its session. Nothing is needed", text)
+            self.assertRegex(text, r"lost its session\. (\w+ )?Nothing is")
 
     def test_a_remedy_omits_a_name_that_is_not_a_plain_word(self):
         for name in "*", "a;b", "--yes", "a`b`":

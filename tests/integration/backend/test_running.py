@@ -51,7 +51,7 @@ class Rules(Server):
         self.assertIn(f"fleet_warning {severity}\n", text)
         self.assertIn(f'unknown_commands{{gateway="a"}} {count}\n', text)
         page = fleet_page.render(self.db, {"q": "unknown_commands"}).text
-        self.assertEqual("Some commands have no reply" in page, bool(count))
+        self.assertEqual("have no known outcome" in page, bool(count))
 
     def test_running_action_is_unknown_but_healthy_for_a_day(self) -> None:
         self.outlast("x", RUNNING)

@@ -6,6 +6,7 @@ search reads its table in steps, and stops when its time is over. It then says
 where to go on. Call each function inside a transaction.
 """
 import json
+import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -20,8 +21,9 @@ from .overview import Record
 from .words import Words
 
 SEARCH_S = 0.12
-STEP_NUMBERS = 50_000
-STEP_MESSAGES = 10_000  # of one gateway
+# A step reads this many rows of a table, if it can skip most by their gateway.
+STEP_NUMBERS = 250_000
+STEP_ROWS = 10_000  # if it must examine each
 BATCH_ROWS = 100
 NEWEST = 2**63 - 1
 LAST_MS = 253402300799000  # the end of the year 9999
@@ -33,7 +35,8 @@ MAX_ATTRIBUTES = 8192
 # The attributes are read as text, because PostgreSQL's operators for JSON fail
 # on an escape that its encoding lacks.
 TEXT = "CAST(attributes AS text)"
-TIME = f"""substr({TEXT}, nullif({{find}}({TEXT}, '"time": "'), 0) + 9, 24)"""
+TIME = '%"time": "{}%'
+OWN_TIME = TIME.format('____-__-__T__:__:__.___Z"')  # as Postbag writes it
 MESSAGE = ("number", "gateway", "topic", "bytes", "attributes", "received_ms",
            "consumer", "error", "retry", "attempts", "due_ms")
 HEAD = (f"number, gateway, topic, length(payload), CASE WHEN length({TEXT})"
@@ -73,6 +76,7 @@ class Filter:
     until_ms: int = LAST_MS
     by_arrival: bool = False
     hides_replies: bool = False
+    key: tuple[str, str] | None = None  # a stored message's source and id
     before: int = NEWEST
 
     @property
@@ -113,14 +117,11 @@ def of_messages(db: Database, place: Place, wanted: Filter,
 
     def step(before: int) -> tuple[list[Record], int | None]:
         if is_indexed:
-            own, given = message_index.between(db, gateway, least, before)
-            low = next((number for number, in db.run(
-                f"SELECT number FROM postbag_message WHERE {own}"
-                f" LIMIT 1 OFFSET {STEP_MESSAGES}", *given)), None)
+            low = _next_of_gateway(db, gateway, least, before)
             own, given = message_index.between(db, gateway, low or least,
                                                before)
         else:
-            low = _next_window(db, place.table, least, before)
+            low = _next_window(db, place.table, least, before, STEP_NUMBERS)
             own = ("gateway = ? AND number >= ? AND number < ?"
                    " ORDER BY number DESC")
             given = gateway, low or least, before
@@ -128,7 +129,8 @@ def of_messages(db: Database, place: Place, wanted: Filter,
             f"{select} {own} LIMIT {BATCH_ROWS}", *values, *given)], low
 
     return _with_reach(db, place.table, place.arrival, _walk(
-        step, lambda row: _is_wanted(row, wanted), before, limit))
+        step, lambda row: _is_wanted(row, wanted), before, limit,
+        is_unique=wanted.key is not None))
 
 
 def message(db: Database, trace: Record) -> Record | None:
@@ -162,8 +164,9 @@ def of_commands(db: Database, wanted: Filter, limit: int) -> Found:
     number = "number + 0" if is_indexed else "number"
 
     def step(before: int) -> tuple[list[Record], int | None]:
-        low = None if is_indexed else _next_window(db, "postbag_command",
-                                                   least, before)
+        low = None if is_indexed else _next_window(
+            db, "postbag_command", least, before,
+            STEP_ROWS if wanted.gateway is None else STEP_NUMBERS)
         return commands(
             db, f"{condition} AND {number} >= ? AND {number} < ? ORDER BY"
             f" {number} DESC LIMIT {BATCH_ROWS}", *values, low or least,
@@ -182,12 +185,14 @@ def commands(db: Database, condition: str, *values: object) -> list[Record]:
 
 
 def _walk(step: Step, is_wanted: Callable[[Record], bool], before: int,
-          limit: int) -> Found:
+          limit: int, is_unique: bool = False) -> Found:
     end = time.monotonic() + SEARCH_S
     found: list[Record] = []
     while True:
         rows, low = step(before)
         found += filter(is_wanted, rows)
+        if found and is_unique:
+            return Found(found[:1])
         if len(found) > limit:
             return Found(found[:limit], found[limit - 1]["number"])
         if len(rows) == BATCH_ROWS:
@@ -205,15 +210,24 @@ def _with_reach(db: Database, table: str, column: str, found: Found) -> Found:
         " LIMIT 1", found.before)), None))
 
 
-def _next_window(db: Database, table: str, least: int,
-                 before: int) -> int | None:
+def _next_of_gateway(db: Database, gateway: str, least: int,
+                     before: int) -> int | None:
+    """As `_next_window`, for a gateway's stored messages with their index."""
+    own, values = message_index.between(db, gateway, least, before)
+    return next((number for number, in db.run(
+        f"SELECT number FROM postbag_message WHERE {own}"
+        f" LIMIT 1 OFFSET {STEP_ROWS}", *values)), None)
+
+
+def _next_window(db: Database, table: str, least: int, before: int,
+                 size: int) -> int | None:
     """The lowest number of the next step, or None if that is the last."""
     (first, last), = db.run(
         f"SELECT (SELECT min(number) FROM {table} WHERE number >= ?),"
         f" (SELECT max(number) FROM {table} WHERE number < ?)", least, before)
-    if first is None or last is None or last - STEP_NUMBERS <= first:
+    if first is None or last is None or last - size <= first:
         return None
-    return int(last - STEP_NUMBERS)
+    return int(last - size)
 
 
 def _numbers(db: Database, table: str, column: str, before: int, from_ms: int,
@@ -234,7 +248,7 @@ def _bisect(db: Database, table: str, column: str,
     (low, high), = db.run(
         f"SELECT coalesce((SELECT min(number) FROM {table}), 0),"
         f" coalesce((SELECT max(number) FROM {table}), 0) + 1")
-    while high - low > STEP_MESSAGES:
+    while high - low > STEP_ROWS:
         middle = (low + high) // 2
         if any(is_earlier for is_earlier, in db.run(
                 f"SELECT {column} < ? FROM {table} WHERE number >= ?"
@@ -247,22 +261,24 @@ def _bisect(db: Database, table: str, column: str,
 
 def _message_condition(place: Place, wanted: Filter) -> tuple[str, Row]:
     """It saves `_is_wanted` most of the work."""
+    if wanted.key:
+        return "source = ? AND id = ?", wanted.key
     condition, values = wanted.words.candidates("topic")
     if wanted.has_period and place.arrival != "NULL":
         period = f"{place.arrival} BETWEEN ? AND ?"
         values = *values, wanted.from_ms, wanted.until_ms
-        if not wanted.by_arrival:  # Postbag's own times compare as texts.
-            period += (f" OR {TIME} BETWEEN ? AND ?"
-                       f" OR substr({TIME}, 24) <> 'Z'")
-            values = *values, _iso(wanted.from_ms), _iso(wanted.until_ms)
+        if not wanted.by_arrival:
+            start = os.path.commonprefix(
+                [_iso(wanted.from_ms), _iso(wanted.until_ms)])
+            period += f" OR {TEXT} LIKE ? OR {TEXT} NOT LIKE ?"
+            values = *values, TIME.format(start), OWN_TIME
         condition += f" AND ({period})"
     return condition, values
 
 
 def _iso(time_ms: int) -> str:
     time_ms = min(max(time_ms, 0), LAST_MS)
-    return (f"{datetime.fromtimestamp(time_ms // 1000, UTC):%FT%T}"
-            f".{time_ms % 1000:03}Z")
+    return f"{datetime.fromtimestamp(time_ms // 1000, UTC):%FT%T}"
 
 
 def _is_wanted(row: Record, wanted: Filter) -> bool:

@@ -75,6 +75,12 @@ def names(db: Database, words: Words) -> Names | None:
               if fold(str(name)) == words.folded), None))
 
 
+def is_reported(db: Database, problem: str) -> bool:
+    """Whether the problems in some gateway's last report have this text."""
+    return bool(db.run("SELECT 1 FROM postbag_gateway"
+                       " WHERE {find}(problems, ?) > 0 LIMIT 1", problem))
+
+
 def is_uuid(typed: str) -> bool:
     """Whether this can be an id that Postbag has given to a message."""
     return messages.usual_spelling("".join(fold(typed).split())) is not None
@@ -88,18 +94,24 @@ def spellings(typed: str) -> list[str]:
         usual and uuid.UUID(usual).hex))))
 
 
-def commands(db: Database, typed: str, is_thorough: bool) -> list[Record]:
-    """The commands with this id, and those that the fleet has got under it."""
-    if found := history.commands(
-            db, "id {among}", json_array(map(db.storable, spellings(typed)))):
-        return [each for each in found if each["id"] == typed] or found
+def commands(db: Database, typed: str) -> list[Record]:
+    """The commands with one of the id's likely spellings."""
+    found = history.commands(
+        db, "id {among}", json_array(map(db.storable, spellings(typed))))
+    return [each for each in found if each["id"] == typed] or found
+
+
+def similar_commands(db: Database, typed: str,
+                     is_thorough: bool) -> list[Record]:
+    """The commands with any spelling of the id, and those that the fleet has
+    got under it."""
     folded = fold(typed)
     start = escaped(folded) if folded.isascii() else ""
     return [each for each in history.commands(
         db, f"{_newest('postbag_command', is_thorough)}"
         " AND (id {like} ? ESCAPE '!' OR id {like} ? ESCAPE '!'"
         f" OR {is_unusual('id')}) ORDER BY number + 0 DESC"
-        f" LIMIT {NEWEST_ROWS}", start, f"{start}{FLEET_MARK}%")
+        f" LIMIT {STEP_GATEWAYS}", start, f"{start}{FLEET_MARK}%")
         if folded in (fold(str(each["id"])),
                       fold(str(each["id"])).rpartition(FLEET_MARK)[0])]
 

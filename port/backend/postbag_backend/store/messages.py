@@ -88,12 +88,14 @@ def payload(db: Database, number: int) -> bytes | None:
         " WHERE number = ?", number)), None)
 
 
-def trace(db: Database, gateway: str, source: str, id_: str) -> list[Record]:
+def trace(db: Database, gateway: str, source: str, id_: str,
+          number: int | None = None) -> list[Record]:
     """What each consumer and `push` have done with a message, as records with
-    the keys PLACE. The list is empty if nothing is known of the message."""
+    the keys PLACE. The list is empty if nothing is known of the message.
+    With a number, it looks at no other stored message."""
     wanted = Message(gateway, "", {"source": source, "id": id_}, b"")
     handlers = handlers_of(db)
-    rows = _places(db, wanted, {DEFAULT_CONSUMER, *handlers, *(
+    rows = _places(db, wanted, number, {DEFAULT_CONSUMER, *handlers, *(
         name for name, in db.run("SELECT consumer FROM postbag_setup"))})
     if not rows:
         return []
@@ -125,13 +127,15 @@ def handlers_of(db: Database) -> dict[str, str | None]:
         " LEFT JOIN postbag_setup ON consumer = name")}
 
 
-def _places(db: Database, wanted: Message, consumers: set[str]) -> list[Row]:
+def _places(db: Database, wanted: Message, number: int | None,
+            consumers: set[str]) -> list[Row]:
     def is_wanted(attributes: str) -> bool:
         other = dead.message("", "", attributes, b"")
         return (other.source, other.id) == (wanted.source, wanted.id)
 
     gateway = db.storable(wanted.gateway)
-    own, values = message_index.newest_first(db, gateway)
+    own, values = (message_index.newest_first(db, gateway) if number is None
+                   else ("number = ?", (number,)))
     member = escaped(json.dumps({"id": wanted.id})[1:-1])
     digests = [(name, ids.digest(wanted, ids.scope(name)))
                for name in consumers]

@@ -15,8 +15,8 @@ Cause = tuple[str, str, object]  # what it is, the verdict, and why
 
 
 def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
-    """Inside a transaction, explains a list of the gateway with this record.
-    The list may be narrowed to the messages since a time."""
+    """Inside a transaction, explains a list of the gateway with this record
+    from `queries.presence`. The list may begin at a time."""
     last_ms = row and row["message_ms"]
     taken: list[Cause]
     if row and last_ms is None:
@@ -24,23 +24,28 @@ def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
                   " gateway since it has known it.")]
     elif last_ms and last_ms < from_ms:
         taken = [(TAKEN, RULED_OUT, join(
-            "Nothing has arrived from this gateway since ", exact_time(last_ms),
-            ", which is before this period."))]
+            "Nothing has arrived from this gateway since ",
+            exact_time(last_ms), ", which is before this period."))]
     else:
         taken = [_handler(db), (
             "Deleted by the application", POSSIBLE, "An application may delete"
             " each message that it has read. Enter the message's id above: the"
-            " server remembers those that have arrived."), _pruned(db, from_ms)]
+            " server remembers those that have arrived."),
+            _pruned(db, from_ms)]
     return _section("If a message is missing here", db, row, taken)
 
 
 def of_id(db: Database, row: Record | None) -> Html:
     """Inside a transaction, explains an id that the server does not know."""
-    return _section("Where it can be", db, row, [(
-        TAKEN, RULED_OUT if row and row["message_ms"] is None else "only if old",
-        prose("The server would still know its id. It forgets ids after"
-              " `--keep-days`, by default 90 days. It also finds none if the"
-              " id is mistyped, or if the gateway has changed its `source`."))])
+    is_mute = row and row["message_ms"] is None
+    return _section("Where it can be", db, row, [
+        (TAKEN, RULED_OUT if is_mute else "only if old", prose(
+            "The server would still know its id. It forgets ids after"
+            " `--keep-days`, by default 90 days.")),
+        ("Known under another id", POSSIBLE, prose(
+            "Check the id for a typing error. The server also misses it if the"
+            " gateway's option `source` is not `/gateways/NAME`, unless its"
+            " newest stored message has the same source."))])
 
 
 def _section(title: str, db: Database, row: Record | None,
@@ -53,7 +58,7 @@ def _section(title: str, db: Database, row: Record | None,
 
 def _waiting(row: Record | None) -> Cause:
     title = "Still on the gateway, or on its way"
-    pending = row and queries.reported_count(row, "pending")
+    pending = queries.reported_count(row, "pending") if row else None
     if not row or pending is None:
         return title, POSSIBLE, "The gateway has not reported its backlog."
     unconfirmed = queries.reported_count(row, "unconfirmed")
@@ -104,10 +109,10 @@ def _pruned(db: Database, from_ms: int) -> Cause:
 
 def _restored(db: Database, row: Record | None) -> Cause:
     title = "Lost in a restore of the server"
-    if row and {"may_lack", "lost_confirmed"} & set(row["problems"]):
+    if row and row["losses"]:
         return title, POSSIBLE, "The gateway's overview gives the period."
     if break_ms := queries.last_break_ms(db):
         return title, POSSIBLE, join(
-            "The database may have been restored before ", exact_time(break_ms),
-            ". No loss is known for this gateway.")
+            "The database may have been restored before ",
+            exact_time(break_ms), ". No loss is known for this gateway.")
     return title, NO_SIGN, "The server has noticed no restore."

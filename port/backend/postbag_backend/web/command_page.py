@@ -33,7 +33,8 @@ def render(db: Database, query: Query) -> Response:
         tag("h1", "Command ", name(row["name"]), " for ",
             gateway_link(row["gateway"]), badge(row["state"], told.tone)),
         tag("p", told.summary, class_=f"card verdict {told.tone}"),
-        facts({"Has it run?": told.has_run, "What it waits for": told.waits_for,
+        facts({"Has it run?": told.has_run,
+               "What it waits for": told.waits_for,
                "What to do": told.advice,
                "Refund": told.refund and join(
                    told.refund, tag("small", LIMITS) if is_denied else None),
@@ -58,7 +59,7 @@ def _record(known: command_facts.Facts, now_ms: int) -> object:
         "Last sent": both_times(row["last_sent_ms"], now_ms)
         if row["last_sent_ms"] != row["first_sent_ms"] else None,
         "Sends": number(row["sends"]), "Deadline": deadline,
-        "Outcome": both_times(row["settled_ms"], now_ms),
+        "Settled": both_times(row["settled_ms"], now_ms),
         "Key": foreign(row["key"]),
         "For a ticket": command_link(row["id"], "Link to this command")},
         "rows")

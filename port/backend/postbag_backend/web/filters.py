@@ -26,18 +26,24 @@ class BadField(Exception):
 
 def parse(query: Query, states: Mapping[str, str]) -> history.Filter:
     """Raises BadField or BadAddress."""
-    before = query.get("before", "")
-    if (query.get("state", "") not in states or query.get("by", "") not in TIMES
-            or not re.fullmatch("[0-9]{0,18}", before)):
+    if (query.get("state", "") not in states
+            or query.get("by", "") not in TIMES):
         raise BadAddress("Check the address.")
     wanted = history.Filter(
         query.get("gateway"), Words(query.get("text", "")),
         query.get("state", ""), _time_ms(query.get("from", ""), False),
         _time_ms(query.get("until", ""), True), query.get("by") == "arrival",
-        query.get("replies") == "hide", int(before or history.NEWEST))
+        query.get("replies") == "hide", before=before(query))
     if wanted.from_ms > wanted.until_ms:
         raise BadField("The period ends before it begins.")
     return wanted
+
+
+def before(query: Query) -> int:
+    """The number below which the query's rows begin."""
+    if not re.fullmatch("[0-9]{0,18}", given := query.get("before", "")):
+        raise BadAddress("Check the address.")
+    return int(given or history.NEWEST)
 
 
 def is_narrowed(query: Query) -> bool:
@@ -78,7 +84,8 @@ def form(path: str, query: Query, states: Mapping[str, str],
         field(f"Until ({zone})", "until", "datetime-local"),
         tag("button", "Show"),
         tag("a", "Clear", href=url(path, gateway=query.get("gateway")))
-        if is_narrowed(query) else None, action=url(path), class_="card filter")
+        if is_narrowed(query) else None,
+        action=url(path), class_="card filter")
 
 
 def _time_ms(text: str, is_end: bool) -> int:

@@ -61,7 +61,8 @@ def document(now: Situation | None, title: str, *content: object,
                     maxlength=255, autocapitalize="none"),
         tag("button", "Search"), action=root, role="search")
     body = tag(
-        "body", tag("header", tag("div", tag("a", "Postbag", href=root), form)),
+        "body",
+        tag("header", tag("div", tag("a", "Postbag", href=root), form)),
         tag("main", now and _alarms(now, shows_remedies), *content),
         now and _footer(now))
     return Response("<!DOCTYPE html>" + tag("html", head, body, lang="en"),
@@ -91,7 +92,8 @@ def _footer(now: Situation) -> Html:
 
 
 def _alarms(now: Situation, is_open: bool) -> Html | None:
-    parts = [] if now.is_listening else [tag("p", tag("b", DEAF[0]), DEAF[1])]
+    parts = [] if now.is_listening else [
+        tag("p", tag("strong", DEAF[0]), DEAF[1])]
     parts += [tag(
         "details",
         tag("summary", error_text(each.text[0].upper() + each.text[1:])),

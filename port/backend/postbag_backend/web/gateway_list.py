@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A page of gateways, the worst first, with the remedies for their problems."""
+"""A page of gateways, the worst first, with the remedies that they need."""
 import re
 
 from ..store.overview import Record
@@ -12,8 +12,8 @@ from .server import Query
 
 REMEDIES = ("Problem:wide", "Remedy:wide", "Name")
 GATEWAYS = ("Gateway", "State:state", "Problems:wide", "Last contact",
-            "Last message", "Reported backlog:number", "Commands waiting:number",
-            "Dead letters:number")
+            "Last message", "Reported backlog:number",
+            "Commands waiting:number", "Dead letters:number")
 
 
 def page_number(query: Query) -> int:

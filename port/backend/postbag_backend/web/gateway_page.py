@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from ..db.database import Database
 from ..model import Message
-from ..report import loss, plural, span
+from ..report import loss, span
 from ..settings import verbs as settings
-from ..store import command_facts, history, losses, messages
+from ..store import command_facts, history, messages
 from ..store.overview import Record
 from . import frame, layout, lists, problems, queries
 from .layout import badge, facts, foreign, links, section, severity, titled
@@ -29,15 +29,13 @@ def render(db: Database, query: Query) -> Response:
     with db.transaction(write=False):
         if not (row := queries.gateway(db, name)):
             return _unknown(name, now)
-        row["losses"] = [each for each in losses.read(db)
-                         if each.gateway == name]
-        stored = _messages(db, row)
+        stored = _messages(db, row, now)
     return frame.document(
         now, name, tag("h1", foreign(name or "(no name)"),
                        problems.state(row, now)),
-        layout.tabs(name, "Overview"), _presence(row, now), _problems(row, now),
-        _commands(db, row, now), stored, _report(row, now.now_ms),
-        _settings(db, row["gateway"]), reloads=True)
+        layout.tabs(name, "Overview"), _presence(row, now),
+        _problems(row, now), _commands(db, row, now), stored,
+        _report(row, now.now_ms), _settings(db, row["gateway"]), reloads=True)
 
 
 def _unknown(name: str, now: frame.Situation) -> Response:
@@ -76,9 +74,9 @@ def _problems(row: Record, now: frame.Situation) -> Html:
             join(problems.meaning(name, row, now), _details(name, row),
                  tag("small", problems.code_name(name))),
             None if found.is_event else severity(levels[name]),
-            _remedy(name, row, now)))
+            problems.remedy(found, row["gateway"])))
     reported = exact_time(row["reported_ms"])
-    note = reported and join("its own as of its report at ", reported)
+    note = reported and join("as far as it had reported them at ", reported)
     return join(
         section("Problems", note, PROBLEMS, present,
                 "No present problem is known." if now.is_listening
@@ -95,15 +93,6 @@ def _details(problem: str, row: Record) -> Html | None:
         return join(*(tag("small", f"Period: {loss(each)}.")
                       for each in row["losses"]))
     return None
-
-
-def _remedy(problem: str, row: Record, now: frame.Situation) -> Html:
-    """What an unknown command needs depends on what is known about it."""
-    if problem != "unknown_commands":
-        return problems.remedy(problems.find(problem, row, now), row["gateway"])
-    return join("Open ", tag("a", "each of these commands", href=url(
-        "commands", gateway=row["gateway"], state="unknown")),
-        ". Its page says whether to wait, or to check the machine.")
 
 
 def _commands(db: Database, row: Record, now: frame.Situation) -> Html:
@@ -125,7 +114,7 @@ def _commands(db: Database, row: Record, now: frame.Situation) -> Html:
         if has_more else None)
 
 
-def _messages(db: Database, row: Record) -> Html:
+def _messages(db: Database, row: Record, now: frame.Situation) -> Html:
     """Replies are left out, since they stand with their commands."""
     gateway = row["gateway"]
     wanted = history.Filter(gateway, hides_replies=True)
@@ -139,21 +128,11 @@ def _messages(db: Database, row: Record) -> Html:
             parts.append(lists.messages(
                 key, found.rows, f"{messages.NOT_STORED.capitalize()}."
                 if messages.only_handlers(db) else "None was found.",
-                _newer(row), links(older, ("Find a message", url(
-                    "messages", gateway=gateway)))))
+                links(older, ("Find a message", url(
+                    "messages", gateway=gateway))), lead=lists.lag(row, now)))
         elif found.rows:
             parts.append(lists.messages(key, found.rows, "", links(older)))
     return join(*parts)
-
-
-def _newer(row: Record) -> Html:
-    pending = queries.reported_count(row, "pending")
-    return tag(
-        "p", "Newer messages may still wait on the gateway",
-        join(", which reported ", plural(pending, "waiting message"), " at ",
-             exact_time(row["reported_ms"])) if pending else None,
-        ". So compare the time of the event before you confirm a message.",
-        class_="note")
 
 
 def _report(row: Record, now_ms: int) -> Html:
@@ -162,7 +141,7 @@ def _report(row: Record, now_ms: int) -> Html:
     figures: dict[str, object] = {"Release": _reported_text(row, "release")}
     for key, label in REPORTED.items():
         if (value := queries.reported_count(row, key)) is not None:
-            figures[label] = span(value) if key.endswith("_s") else number(value)
+            figures[label] = (span if key.endswith("_s") else number)(value)
     # The broker can hand over a retained report long after it was made.
     made = Message("", "", {"time": str(row["health"].get("time"))}, b"").time
     return titled(

@@ -15,7 +15,7 @@ ASIDE_ROWS = 10  # of the postponed or dead ones, above the stored messages
 
 
 def render_messages(db: Database, query: Query) -> Response:
-    """The page for the form's fields. `list` and `before` lead further back."""
+    """The page for the form's fields. `list` and `before` lead back."""
     query = {"gateway": ""} | query
     gateway, typed = query["gateway"], query.get("text", "").strip()
     now = frame.read(db)
@@ -38,10 +38,12 @@ def render_messages(db: Database, query: Query) -> Response:
         if is_id or lookup.is_uuid(typed) and not any(
                 each.rows for each in found.values()):
             return frame.redirect(url("message", gateway=gateway, id=typed))
-        missing = absence.in_list(db, queries.gateway(db, gateway),
-                                  wanted.from_ms)
+        row = queries.presence(db, gateway)
+        missing = absence.in_list(db, row, wanted.from_ms)
+    lag = None if "before" in query else lists.lag(row, now)
     sections = [lists.messages(key, each.rows, "None was found so far.",
-                               *_further("messages", query, each, list=key))
+                               *_further("messages", query, each, list=key),
+                               lead=lag if key == "stored" else None)
                 for key, each in found.items() if each.rows or each.is_cut]
     return frame.document(
         now, f"Messages of {gateway}", top, *sections or [tag(
@@ -51,7 +53,7 @@ def render_messages(db: Database, query: Query) -> Response:
 
 
 def render_commands(db: Database, query: Query) -> Response:
-    """The page for the form's fields. Without `gateway`, it has the fleet's."""
+    """The page for the form's fields, without `gateway` for the fleet."""
     now = frame.read(db)
     top = _top("commands", query, COMMAND_STATES, now)
     try:
@@ -89,7 +91,8 @@ def _refuse(now: frame.Situation, title: str, top: Html,
 def _further(path: str, query: Query, found: history.Found,
              **more: str) -> tuple[object, ...]:
     return lists.cut_off(found), links(
-        ("Newest", filters.address(path, query)) if "before" in query else None,
+        ("Newest", filters.address(path, query))
+        if "before" in query else None,
         ("Search further" if found.is_cut else "Older", filters.address(
             path, query, before=found.before, **more))
         if found.before else None)

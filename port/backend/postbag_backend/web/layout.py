@@ -13,23 +13,23 @@ SHORT_ID = 40
 
 def section(title: str, note: object, columns: Sequence[str],
             rows: Sequence[Sequence[object]], empty: object,
-            *after: object) -> Html:
+            *after: object, lead: object = None) -> Html:
     """A heading and a table, or the text `empty` if there are no rows."""
-    return titled(title, note, table(columns, rows) if rows
+    return titled(title, note, lead, table(columns, rows) if rows
                   else tag("p", empty, class_="card"), *after)
 
 
 def titled(title: str, note: object, *content: object) -> Html:
     """A heading with its content."""
-    return tag("section", tag("h2", title,
-                              note and join(" ", tag("small", note))), *content)
+    heading = tag("h2", title, note and join(" ", tag("small", note)))
+    return tag("section", heading, *content)
 
 
 def facts(values: Mapping[str, object], style: str | None = None) -> Html:
     """Labelled values. One that is None is left out."""
     return tag("dl", *(tag("div", tag("dt", label), tag("dd", value))
-                       for label, value in values.items() if value is not None),
-               class_=style)
+                       for label, value in values.items()
+                       if value is not None), class_=style)
 
 
 def links(*targets: tuple[str, str] | None) -> Html | None:
@@ -43,15 +43,15 @@ def tabs(gateway: str, current: str) -> Html:
     return tag("nav", *(
         tag("a", label, href=address,
             aria_current="page" if label == current else None)
-        for label, address in (("Overview", url("gateway", name=gateway)),
-                               ("Messages", url("messages", gateway=gateway)),
-                               ("Commands", url("commands", gateway=gateway)))),
-        class_="tabs")
+        for label, address in (
+            ("Overview", url("gateway", name=gateway)),
+            ("Messages", url("messages", gateway=gateway)),
+            ("Commands", url("commands", gateway=gateway)))), class_="tabs")
 
 
 def badge(text: object, tone: str = "") -> Html:
     """A short label. `tone` is the CSS class of its colour."""
-    return tag("span", text, class_=f"badge {tone}".strip())
+    return join(" ", tag("span", text, class_=f"badge {tone}".strip()), " ")
 
 
 def severity(level: int) -> Html:

@@ -8,6 +8,7 @@ from .frame import Situation
 from .layout import (badge, command_link, error_text, foreign, gateway_link,
                      identifier, name, section)
 from .markup import Html, exact_time, join, number, tag, url
+from .queries import reported_count
 
 # For each of history.PLACES, the title and a note.
 PLACES = {
@@ -18,22 +19,47 @@ PLACES = {
 MESSAGES = ("Topic", "Event", "Arrival", "Bytes:number", "Consumer",
             "Error:wide")
 COMMANDS = ("Command", "Gateway", "State:state", "What happened:wide",
-            "Created", "Outcome")
+            "Created", "Settled")
 
 
 def messages(place: str, rows: list[Record], empty: object,
-             *after: object) -> Html:
+             *after: object, lead: object = None) -> Html:
     """The section for one of PLACES."""
     return section(*PLACES[place], MESSAGES, [_message(row) for row in rows],
-                   empty, *after)
+                   empty, *after, lead=lead)
+
+
+def lag(gateway: Record | None, now: Situation) -> Html | None:
+    """Warns that the newest message in a list need not be the last one."""
+    if not gateway:
+        return None
+    pending = reported_count(gateway, "pending")
+    heard = exact_time(gateway["contact_ms"])
+    is_cut_off = not (gateway["online"] and now.is_listening)
+    return tag(
+        "p", "Newer messages may still wait on the gateway. ",
+        join("It has not been heard since ", heard, ". ")
+        if heard and is_cut_off else None,
+        join("It reported a backlog of ", number(pending), " at ",
+             exact_time(gateway["reported_ms"]), ". ") if pending else None,
+        "Compare the time of the event before you confirm a message.",
+        class_="card warning lead" if pending or is_cut_off else "note lead")
 
 
 def commands(title: str, note: object, found: list[Facts], now: Situation,
-             empty: object, *after: object, with_gateway: bool = False) -> Html:
+             empty: object, *after: object,
+             with_gateway: bool = False) -> Html:
     """A section with these commands."""
     return section(title, note, COMMANDS,
-                   [_command(each, now, with_gateway) for each in found], empty,
-                   *after)
+                   [_command(each, now, with_gateway) for each in found],
+                   empty, *after)
+
+
+def message_url(row: Record) -> str:
+    """The address of a message's page. Its number saves a search there."""
+    return url("message", gateway=row["gateway"], source=row["source"],
+               id=row["id"],
+               before=row.get("state") == "stored" and row["number"] + 1)
 
 
 def event_time(row: Record) -> object:
@@ -50,23 +76,21 @@ def cut_off(found: Found) -> Html | None:
         return None
     reached = exact_time(found.reached_ms)
     return tag("p", "The search was cut off, so that it does not slow the"
-               " server. ", reached and join("It went back to ", reached, ". "),
-               "Older entries may match. Search further, or give a period.",
-               class_="card warning")
+               " server. ",
+               reached and join("It went back to ", reached, ". "),
+               "Older entries may match.", class_="card warning")
 
 
 def _message(row: Record) -> tuple[object, ...]:
     topic = foreign(row["topic"])
     if row["id"]:
-        topic = tag("a", topic, href=url(
-            "message", gateway=row["gateway"], source=row["source"],
-            id=row["id"]))
+        topic = tag("a", topic, href=message_url(row))
     return (
         join(topic, tag("small", identifier(row["id"])) if row["id"] else None,
              row["command"] and tag("small", command_link(
                  row["command"], "Reply to a command"))),
-        event_time(row), exact_time(row["received_ms"]), number(row["bytes"]),
-        foreign(row["consumer"]),
+        event_time(row), exact_time(row["received_ms"]) or "not recorded",
+        number(row["bytes"]), foreign(row["consumer"]),
         join(badge("retrying") if row["retry"] else None,
              error_text(row["error"])))
 

@@ -4,9 +4,9 @@ from ..db.database import Database, json_array
 from ..sending import command_id
 from ..store import command_facts, history, lookup, messages
 from ..store.overview import Record
-from . import absence, frame, lists, queries
+from . import absence, filters, frame, lists, queries
 from .layout import (badge, command_link, error_text, facts, foreign,
-                     gateway_link, identifier, section, tabs, titled)
+                     gateway_link, identifier, links, section, tabs, titled)
 from .markup import Html, both_times, join, number, prose, tag, url
 from .server import Query, Response
 
@@ -14,20 +14,21 @@ from .server import Query, Response
 STATES = {
     "stored": ("ok", "It is stored on the server."),
     "applied": ("ok", "Only its id is left. A handler or the application has"
-                " taken it, or it was pruned. A dead letter that was discarded,"
+                " taken it, or it was pruned. A discarded dead letter,"
                 " and a value that was skipped as outdated, look the same."),
     "postponed": ("warning", "It is not applied yet. The handler gets it again"
                   " later, by itself."),
-    "dead": ("critical", "The server could not apply it, and keeps it as a dead"
-             " letter. For an operator on the server: fix the cause, and run"
-             " `postbag-backend dead retry`."),
+    "dead": ("critical", "The server could not apply it, and keeps it as a"
+             " dead letter. For an operator on the server: Fix the cause, and"
+             " run `postbag-backend dead retry`."),
     "waiting": ("warning", "It waits to be pushed to the application."),
     "missing": ("warning", "This consumer has no record of it.")}
 PLACES = ("State:state", "Consumer", "Meaning:wide", "Error:wide")
 
 
 def render(db: Database, query: Query) -> Response:
-    """The page for the query's `gateway` and `id`, and its optional `source`."""
+    """The page for the query's `gateway` and `id`, and any `source`. The
+    search for its stored row begins below the number `before`."""
     gateway, typed = query.get("gateway", ""), query.get("id", "").strip()
     if not typed:
         raise frame.BadAddress("The address lacks the message's id.")
@@ -36,24 +37,37 @@ def render(db: Database, query: Query) -> Response:
         key = lookup.gateway_message(db, gateway, typed, query.get("source"))
         if not key and "source" in query:  # Its row can outlast its id.
             key = lookup.Key(gateway, query["source"], typed)
-        if not (key and (places := messages.trace(db, *key))):
+        if not key:
             return _unknown(db, now, gateway, typed)
-        rows = list(filter(None, (history.message(db, each) for each in places)))
+        stored = history.of_messages(
+            db, history.PLACES["stored"], history.Filter(
+                gateway, before=filters.before(query),
+                key=(db.storable(key.source), db.storable(key.id))), 1)
+        places = messages.trace(
+            db, *key, stored.rows[0]["number"] if stored.rows else 0)
+        if not places:
+            return _unknown(db, now, gateway, typed)
+        rows = [row for each in places if (row := history.message(db, each))]
         caused = _caused(db, key)
     pending = [each["state"] for each in places
                if each["state"] in ("dead", "postponed", "waiting")]
+    is_open = stored.is_cut and not stored.rows
     return frame.document(
         now, "Message", _heading(gateway), tag(
             "p", "It has arrived on the server",
             ", but the application has not got it yet." if pending else ".",
             class_=f"card verdict {'warning' if pending else 'ok'}"),
         _record(key, rows[0] if rows else {}, now.now_ms),
+        join(lists.cut_off(stored), links(("Search further", url(
+            "message", **key._asdict(), before=stored.before))))
+        if is_open else None,
         section("What became of it", None, PLACES, [
             (badge(each["state"], STATES[each["state"]][0]),
              foreign(each["consumer"]) if len(places) > 1 else None,
              prose(STATES[each["state"]][1]),
              error_text(each["detail"]) if each["state"] in pending else None)
-            for each in places], ""),
+            for each in places if not is_open or each["state"] in pending],
+            "The server has its id. Whether it is also stored is still open."),
         lists.commands("Commands that it has caused", None,
                        command_facts.read(db, caused), now, "")
         if caused else None, reloads=bool(pending))
@@ -70,20 +84,22 @@ def _unknown(db: Database, now: frame.Situation, gateway: str,
         now, "Message", _heading(gateway),
         tag("p", "No record of the id ", foreign(typed, "id"),
             " was found for this gateway.", class_="card verdict warning"),
-        absence.of_id(db, queries.gateway(db, gateway)), reloads=True)
+        absence.of_id(db, queries.presence(db, gateway)), reloads=True)
 
 
 def _record(key: lookup.Key, row: Record, now_ms: int) -> Html:
     return titled("Record", None, facts({
         "Id": identifier(key.id), "Topic": foreign(row.get("topic")),
-        "Event": lists.event_time(row) if row else "no longer recorded",
-        "Arrival": both_times(row.get("received_ms"), now_ms) or "not recorded",
+        "Event": lists.event_time(row) if row else "not found",
+        "Arrival": both_times(row.get("received_ms"), now_ms)
+        or ("not recorded" if row else "not found"),
         "Next attempt": both_times(row.get("due_ms"), now_ms),
         "Bytes": number(row.get("bytes")),
         "Reply to": row.get("command") and command_link(
             row["command"], identifier(row["command"])),
         "For a ticket": tag("a", "Link to this message",
-                            href=url("message", **key._asdict()))}, "rows"))
+                            href=lists.message_url(row | key._asdict()))},
+        "rows"))
 
 
 def _caused(db: Database, key: lookup.Key) -> list[Record]:

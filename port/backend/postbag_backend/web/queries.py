@@ -2,27 +2,41 @@
 """Reads single facts about a gateway. Call these inside a transaction."""
 from ..db.database import Database
 from ..protocol import control
-from ..store import messages, status_view
-from ..store.overview import COLUMNS, JOIN_SETTINGS, REPORTED, SETTINGS, Record
+from ..store import losses, status_view
+from ..store.overview import COLUMNS, JOIN_SETTINGS, SETTINGS, Record
 
 ROWS = 50
+PRESENCE = ("online", "contact_ms", "message_ms", "reported_ms", "health")
 
 
 def gateway(db: Database, name: str) -> Record | None:
-    """The gateway's record as from `overview.read`, with the members of its
-    last report as `health`. None if it is unknown."""
-    name = db.storable(name)
-    columns = *COLUMNS, *SETTINGS, "health", "reported_ms"
+    """The gateway's record as from `overview.read`, and from `presence`."""
+    columns = *COLUMNS, *SETTINGS
     for values in db.run(
-            f"SELECT {', '.join(columns)} FROM (SELECT *, {REPORTED} AS"
-            f" reported_ms FROM ({status_view.gateways(db)}) AS matching"
-            f" {JOIN_SETTINGS} WHERE gateway = ?) AS found", name):
+            f"SELECT {', '.join(columns)} FROM ({status_view.gateways(db)})"
+            f" AS matching {JOIN_SETTINGS} WHERE gateway = ?",
+            db.storable(name)):
         row = dict(zip(columns, values))
-        return row | {
-            "problems": row["problems"].split(),
-            "health": control.members((row["health"] or "").encode()),
-            "message_ms": messages.last_ms(db, name)}
+        return row | {"problems": row["problems"].split()} | (
+            presence(db, name) or _with_details(db, name, {}))
     return None
+
+
+def presence(db: Database, name: str) -> Record | None:
+    """PRESENCE and the gateway's `losses`. `health` has the members of its
+    last report. This is much quicker than `gateway`."""
+    for values in db.run(
+            f"SELECT {', '.join(PRESENCE)} FROM postbag_presence LEFT JOIN"
+            " postbag_report ON gateway = number WHERE name = ?",
+            db.storable(name)):
+        return _with_details(db, name, dict(zip(PRESENCE, values)))
+    return None
+
+
+def _with_details(db: Database, name: str, row: Record) -> Record:
+    return dict.fromkeys(PRESENCE) | row | {
+        "health": control.members((row.get("health") or "").encode()),
+        "losses": [each for each in losses.read(db) if each.gateway == name]}
 
 
 def reported_count(row: Record, member: str) -> int | None:
@@ -46,7 +60,8 @@ def oldest_message(db: Database) -> tuple[int, int] | None:
 
 
 def last_break_ms(db: Database) -> int | None:
-    """When the workers last noticed a possible restore, or a recovery began."""
-    return next(ms for ms, in db.run(
+    """When a possible restore was last noticed, or a recovery began."""
+    (last_ms,), = db.run(
         "SELECT max(ms) FROM (SELECT noted_ms AS ms FROM postbag_break"
-        " UNION ALL SELECT started_ms FROM postbag_recovery) AS events"))
+        " UNION ALL SELECT started_ms FROM postbag_recovery) AS events")
+    return int(last_ms) if last_ms else None

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
 """One search for gateways, problems, commands and messages."""
+import re
+
 from .. import remedies
 from ..db.database import Database, Row
-from ..store import command_facts, lookup, overview
+from ..store import command_facts, listing, lookup, overview
 from ..store.words import Words
 from . import frame, gateway_list, lists, problems
 from .layout import gateway_link, identifier, links, section, titled
@@ -11,11 +13,14 @@ from .queries import ROWS
 from .server import Query, Response
 
 # A gateway of `overview.read` has the problem `away` in each of these cases.
-NEVER_SEEN = "contact_ms IS NULL AND dead_letters = 0"
-NOT_STARTED = "contact_ms IS NOT NULL AND backlog IS NULL"
-SPECIAL = {"never_seen": NEVER_SEEN, "not_started": NOT_STARTED}
+SPECIAL = {
+    "never_seen": "contact_ms IS NULL AND dead_letters = 0",
+    "not_started": """EXISTS (SELECT 1 FROM postbag_gateway AS g
+      WHERE g.name = fleet.gateway AND g.contact_ms IS NOT NULL
+      AND message_ms IS NULL AND health IS NULL)"""}
 STATES = {"ok": "severity = 0", "online": "online", "offline": "NOT online",
           "warning": "severity = 1", "critical": "severity = 2"}
+CODE_NAME = re.compile("[a-z0-9_]{1,64}")  # is safe inside SQL
 MIN_LETTERS = 4  # Nearly each sentence has any shorter text.
 
 
@@ -27,47 +32,60 @@ def render(db: Database, query: Query, show: str) -> Response:
     now = frame.read(db)
     with db.transaction(write=False):
         names = lookup.names(db, words) if words else None
-        search = _condition(words, names, now)
-        commands = lookup.commands(db, typed, is_thorough) if words else []
+        search = _condition(db, words, names, now)
+        is_complete = is_thorough or lookup.is_small(db)
+        commands = lookup.commands(db, typed)
+        if words and not commands and (is_complete or not search):
+            commands = lookup.similar_commands(db, typed, is_thorough)
     gateways = overview.read(db, *gateway_list.limits(page), show,
                              search)[1] if search else []
     with db.transaction(write=False):
         if len(commands) == 1:  # It may have the id of the message behind it.
             keys = list(filter(None, [lookup.gateway_message(
                 db, str(commands[0]["gateway"]), typed)]))
-        elif words and not commands and (is_thorough or not gateways):
+        elif words and not commands and (is_complete or not gateways):
             keys = lookup.fleet_messages(db, typed, is_thorough)
         else:
             keys = []
-        is_complete = is_thorough or lookup.is_small(db)
     if not gateways and page == 1 and len(commands) + len(keys) == 1:
         return frame.redirect(url("command", id=commands[0]["id"]) if commands
                               else url("message", **keys[0]._asdict()))
     parts = [
-        _commands(db, commands, typed, now) if commands and page == 1 else None,
+        tag("p", "List the fleet's ", tag(
+            "a", f"{words.folded} commands",
+            href=url("commands", state=words.folded)), ".", class_="card")
+        if words.folded in listing.STATES else None,
+        _commands(db, commands, typed, now)
+        if commands and page == 1 else None,
         _messages(keys) if keys and page == 1 else None,
         tag("p", "Open the gateway ", gateway_link(names.exact), ".",
             class_="card")
         if names and names.exact and len(gateways) > 1 else None,
-        gateway_list.render("Gateways", gateways, page, now, q=typed, show=show)
-        if gateways or page > 1 else None]
+        gateway_list.render("Gateways", gateways, page, now, q=typed,
+                            show=show) if gateways or page > 1 else None]
     return frame.document(
         now, "Search", tag("h1", "Search"),
         *parts if any(parts) else [_nothing(typed, is_complete)], search=typed)
 
 
-def _condition(words: Words, names: lookup.Names | None,
+def _condition(db: Database, words: Words, names: lookup.Names | None,
                now: frame.Situation) -> tuple[str, Row] | None:
     """Selects the gateways whose name, state or problem matches."""
     conditions = [names.condition] if names else []
     if words.folded in STATES and (now.is_listening
                                    or words.folded not in ("ok", "online")):
         conditions.append(STATES[words.folded])
-    for each in remedies.TABLE.values():
-        name = each.shown_as or each.name
-        if name in remedies.PROBLEMS and _is_meant(words, each):
-            conditions.append(f"{overview.HAS_PROBLEM.format(name)}"
-                              f" AND {SPECIAL.get(each.name, 'true')}")
+    known = [*remedies.PROBLEMS.values(), *map(remedies.TABLE.__getitem__,
+                                               SPECIAL)]
+    if not now.is_listening:
+        known.append(problems.UNHEARD)
+    meant = [each for each in known if _is_meant(words, each)]
+    if (not conditions and not meant and CODE_NAME.fullmatch(words.folded)
+            and lookup.is_reported(db, words.folded)):  # by a later release
+        meant.append(remedies.find(words.folded))
+    conditions += [
+        f"{overview.HAS_PROBLEM.format(each.shown_as or each.name)}"
+        f" AND {SPECIAL.get(each.name, 'true')}" for each in meant]
     if not conditions:
         return None
     return " OR ".join(conditions), names.values if names else ()
@@ -98,8 +116,9 @@ def _messages(keys: list[lookup.Key]) -> Html:
 
 def _nothing(typed: str, is_complete: bool) -> Html:
     further = None if is_complete else tag(
-        "p", "The fleet is large, so an id that is no UUID, or that is spelled"
-        " differently, was sought only among the newest messages and commands. ",
+        "p", "The fleet is large, so an id that is no UUID, or that is"
+        " spelled differently, was sought only among the newest messages and"
+        " commands. ",
         tag("a", "Search everything", href=url("", q=typed, all=1)), ".")
     return titled("Nothing was found", None, tag(
         "div", tag("p", "No gateway, problem, command or message matches. An"

@@ -20,9 +20,9 @@ BY_HAND = ("Only if the machine or its own records show that it has not run."
            " The server does not know.")
 CHECK = ("Have someone check the machine. It may have acted fully, partly or"
          " not at all.")
-REPAIR = ("If this lasts, have the program that handles this command started or"
-          " repaired. For an operator on the server: `postbag-backend inspect`"
-          " shows the gateway's inbox.")
+REPAIR = ("If this lasts, have the program that handles this command started"
+          " or repaired. For an operator on the server: `postbag-backend"
+          " inspect` shows the gateway's inbox.")
 
 
 @dataclass(frozen=True)
@@ -104,8 +104,8 @@ def _unsent(facts: Facts, now: Situation) -> Story:
                " database may have been restored since." if facts.may_have_left
                else "Not yet. The server has not sent it.")
     obstacles = _obstacles(facts, now) or [(
-        "It is about to be sent.", "Its turn. The server sends a gateway only a"
-        " few commands at once.", "Reload this page in a few seconds.")]
+        "It is about to be sent.", "Its turn. The server sends a gateway only"
+        " a few commands at once.", "Reload this page in a few seconds.")]
     summaries, causes, remedies = zip(*obstacles)
     return Story(
         summaries[0], "", has_run, _sentences(*causes),
@@ -190,12 +190,12 @@ def _unknown(facts: Facts, now: Situation) -> Story:
             "It has reached the gateway's inbox, but has no reply.", "warning",
             join("Not known. At ", asked, " the gateway confirmed that the"
                  " command had reached its inbox. No reply has come."),
-            "The reply of its handler. The command waits in the gateway's inbox"
-            " if no handler takes it. No further verdict will come.",
+            "The reply of its handler. The command waits in the gateway's"
+            " inbox if no handler takes it. No further verdict will come.",
             _sentences(prose(REPAIR), _lateness(facts, now), CHECK), BY_HAND)
     if not row["sends"]:
         unknown = ("Not known. The server has no record of sending it. But a"
-                   " restore of its database can hide a send, or undo a cancel.")
+                   " restore can hide a send, or undo a cancel.")
     if facts.verdict == "asked":
         _, causes, remedies = zip(*_obstacles(facts, now) or [("", "", "")])
         return Story(
@@ -208,7 +208,7 @@ def _unknown(facts: Facts, now: Situation) -> Story:
         return Story(
             "It was probably never sent, and may still become expired.",
             "warning", unknown, "Its original deadline, or the end of the"
-            " server's checks after a restore. It then usually becomes expired.",
+            " server's checks after a restore. Then it usually expires.",
             "Wait. If it stays unknown, have someone check the machine.",
             NOT_YET)
     return Story(
@@ -231,8 +231,8 @@ def _lateness(facts: Facts, now: Situation) -> object:
     if facts.deadline_ms > now.now_ms:
         return join("It can still start until ", exact_time(facts.deadline_ms),
                     ", so wait for that.")
-    return ("Its deadline has passed, so it does not start any more, unless the"
-            " gateway's clock is wrong.")
+    return ("Its deadline has passed, so it does not start any more, unless"
+            " the gateway's clock is wrong.")
 
 
 def _sentences(*parts: object) -> Html:
