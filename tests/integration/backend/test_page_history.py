@@ -168,6 +168,12 @@ class Search:
                                  f"from a .* It has arrived.* {state}")
         self.assertIn("does not prove", self.search(ID[:-1] + "f"))
 
+    def test_a_message_with_an_encoded_default_source_is_found(self):
+        scene.store(self.db, message(1, gateway="É 1", id=ID,
+                                     source="/gateways/%C3%89%201"),
+                    handler=lambda *_: None)
+        self.assertIn("Message from É 1", self.search(ID))
+
     def test_a_message_with_another_source_and_id_is_found(self):
         scene.store(self.db, message(1, id="Sale-1"))
         scene.store(self.db, message(2, id="Sale-2"), handler=fail(KeyError()))

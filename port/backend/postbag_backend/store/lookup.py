@@ -4,7 +4,7 @@ id. Call each function inside a transaction.
 
 No index has the ids of messages. But postbag_id has a digest of each id with
 its gateway and source, even if a handler has taken the message. So a search
-tries each gateway with its usual source. For other sources, and for ids that
+tries each gateway with its default source. For other sources, and for ids that
 are spelled differently, it reads the newest rows.
 """
 import json
@@ -16,13 +16,14 @@ from ..db.sqlite import Sqlite
 from ..model import DEFAULT_CONSUMER, Message
 from . import history, ids, messages
 from .listing import FLEET_MARK
+from .messages import SOURCE
 from .overview import Record
 from .words import Words, escaped, fold, is_unusual
 
 NEWEST_ROWS = 20_000
 STEP_GATEWAYS = 2000
 MOST = 50
-SOURCE = "/gateways/"
+MAY_BE_ENCODED = """name COLLATE "C" ~ '[^A-Za-z0-9._-]'"""
 # The sources of status_view.GATEWAYS, each with its column for the name.
 NAMES = ("name FROM postbag_gateway WHERE",
          "gateway FROM postbag_command WHERE state = 'waiting' AND",
@@ -132,8 +133,8 @@ def fleet_messages(db: Database, typed: str, is_thorough: bool) -> list[Key]:
     most = history.NEWEST if is_usual or is_thorough else STEP_GATEWAYS
     for id_ in spellings(typed)[:1 if is_usual else 2]:
         for consumer in _consumers(db, is_thorough):
-            if gateways := _probe(db, id_, ids.scope(consumer), most):
-                return [Key(name, SOURCE + name, id_) for name in gateways]
+            if found := _probe(db, id_, ids.scope(consumer), most):
+                return found
     return _in_tables(db, typed, True) if is_thorough else []
 
 
@@ -141,13 +142,13 @@ def gateway_message(db: Database, gateway: str, typed: str,
                     source: str | None = None) -> Key | None:
     """Finds the source and the spelling of a message that this gateway has
     sent, if the server remembers its id."""
-    sources = [source] if source is not None else [SOURCE + gateway, *(
-        last["source"] for last in messages.newest(db, gateway, 1))]
-    keys = {ids.digest(Message(gateway, "", {"source": each, "id": id_}, b""),
-                       ids.scope(consumer)): Key(gateway, each, id_)
-            for each in sources for id_ in spellings(typed)
-            for consumer in _consumers(db, True)}
-    return next((keys[each] for each in _known(db, list(keys))), None)
+    sources = [source] if source is not None else [
+        *messages.default_sources(gateway),
+        *(last["source"] for last in messages.newest(db, gateway, 1))]
+    scopes = list(map(ids.scope, _consumers(db, True)))
+    return next(iter(_known(db, [
+        (Key(gateway, each, id_), scope) for each in sources
+        for id_ in spellings(typed) for scope in scopes])), None)
 
 
 def is_small(db: Database) -> bool:
@@ -199,26 +200,32 @@ def _in_tables(db: Database, typed: str, is_thorough: bool) -> list[Key]:
     return [key for key in dict.fromkeys(found) if fold(key.id) in wanted]
 
 
-def _probe(db: Database, id_: str, ending: str, most: int) -> list[str]:
-    """The gateways that have sent this id with their usual source."""
+def _probe(db: Database, id_: str, ending: str, most: int) -> list[Key]:
+    """The gateways that have sent this id with their default source."""
+    rest = "true"
     if not isinstance(db, Sqlite):
-        return [name for name, in db.run(
-            PROBE, f"\0{SOURCE}".encode(), f"\0{id_}{ending}".encode(), most)]
-    found: list[str] = []
-    last = 0
-    while most > 0 and (rows := db.run(
-            "SELECT number, name FROM postbag_gateway WHERE number > ?"
-            f" ORDER BY number LIMIT {STEP_GATEWAYS}", last)):
-        gateways = {ids.digest(Message(
-            name, "", {"source": f"{SOURCE}{name}", "id": id_}, b""), ending):
-            name for _, name in rows}
-        found += [gateways[each] for each in _known(db, list(gateways))]
+        if found := [Key(name, SOURCE + name, id_) for name, in db.run(
+                PROBE, f"\0{SOURCE}".encode(), f"\0{id_}{ending}".encode(),
+                most)]:
+            return found
+        rest = MAY_BE_ENCODED
+    found, last = [], 0
+    while most > 0 and not found and (rows := db.run(
+            f"SELECT number, name FROM postbag_gateway WHERE {rest}"
+            f" AND number > ? ORDER BY number LIMIT {STEP_GATEWAYS}", last)):
+        found = _known(db, [
+            (Key(name, source, id_), ending) for _, name in rows
+            for source in messages.default_sources(str(name))])
         last, most = rows[-1][0], most - len(rows)
     return found[:MOST]
 
 
-def _known(db: Database, digests: list[str | None]) -> list[str]:
-    return [digest for digest, in db.run(
+def _known(db: Database, scoped: list[tuple[Key, str]]) -> list[Key]:
+    """The keys whose id is remembered. Each comes with a consumer's scope."""
+    keys = {ids.digest(Message(key.gateway, "", {
+        "source": key.source, "id": key.id}, b""), ending): key
+        for key, ending in scoped}
+    return [keys[digest] for digest, in db.run(
         "SELECT value->>0 FROM {rows} WHERE (SELECT true FROM postbag_id"
         " WHERE digest = (value->>0){as_digest})",
-        json_array([each] for each in digests))]
+        json_array([each] for each in keys))]

@@ -18,8 +18,8 @@ PLACES = {
     "stored": ("Stored messages", None)}
 MESSAGES = ("Topic", "Event", "Arrival", "Bytes:number", "Consumer",
             "Error:wide")
-COMMANDS = ("Command", "Gateway", "State:state", "What happened:wide",
-            "Created", "Settled")
+COMMANDS = ("Command", "State:state", "What happened:wide", "Created",
+            "Settled")
 
 
 def messages(place: str, rows: list[Record], empty: object,
@@ -100,8 +100,8 @@ def _command(facts: Facts, now: Situation,
     row, told = facts.row, story.tell(facts, now)
     return (
         join(command_link(row["id"], name(row["name"])),
-             tag("small", identifier(row["id"]))),
-        gateway_link(row["gateway"]) if with_gateway else None,
+             join(" for ", gateway_link(row["gateway"])) if with_gateway
+             else None, tag("small", identifier(row["id"]))),
         badge(row["state"], told.tone),
         join(told.summary, tag("small", foreign(row["detail"]))
              if row["state"] == "rejected" and row["detail"] else None),
