@@ -68,7 +68,7 @@ UPDATE postbag_gateway SET away_after_ms = CASE WHEN mod(number, 100) = 0
   THEN 1 ELSE 1000000000 END, message_ms = contact_ms;
 INSERT INTO postbag_worker(id, consumer, host, version, started_ms,
   heartbeat_ms) VALUES ('w', 'default', 'h', '0', 0, 9000000000000)"""
-# For each line of input, this prints the seconds and whether the text is there.
+# For each line of input, this prints the seconds, and if the text is there.
 READER = """
 import sys, time
 from urllib.parse import parse_qsl
