@@ -73,5 +73,8 @@ class Starter(WithTodaysLibraries, test_starter.Starter):
 if __name__ == "__main__":
     rig.need("cmake", "sqlite3", "mosquitto", "mosquitto_sub", "mosquitto_pub",
              "stdbuf")
+    # Some linkers write an RPATH, which LD_LIBRARY_PATH cannot override.
+    os.environ["LDFLAGS"] = os.environ.get("LDFLAGS", "") \
+        + " -Wl,--enable-new-dtags"
     test_receipts.PYTHON = test_receipts.python_with_paho()
     rig.main()
