@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Replaces a file atomically: writes a new file beside it, and renames that
- * over the old file.  There is no fsync.  Each file that is written this way is
- * either worthless after a reboot, or harmless to lose.
+ * Writes a small file, either in place or atomically, by renaming a new file over
+ * the old one.  There is no fsync.  Each file that is written this way is either
+ * worthless after a reboot, or harmless to lose.
  *
- * Any thread may call this.  Of two concurrent calls, the later rename wins.
+ * Any thread may call these functions.  Of two concurrent calls, the later rename wins.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -85,4 +85,31 @@ int postbag__linux_replace_file(
     /* If this fails too, only a small temporary file is left behind. */
     (void)unlink(name);
     return postbag__linux_error(cause);
+}
+
+static int overwrite(int fd, const void *buf, size_t len)
+{
+    struct stat now;
+
+    if (fstat(fd, &now) != 0)
+        return errno;
+    /* A second name may belong to a backup, or to another user's file. */
+    if (!S_ISREG(now.st_mode) || now.st_nlink != 1 || now.st_size != (off_t)len)
+        return EINVAL;
+    return write_all(fd, buf, len);
+}
+
+int postbag__linux_overwrite_file(
+    void *ctx, const char *path, const void *buf, size_t len)
+{
+    int fd =
+        open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY);
+
+    (void)ctx;
+    if (fd < 0)
+        return postbag__linux_error(errno);
+    int cause = overwrite(fd, buf, len);
+    if (close(fd) != 0 && cause == 0)
+        cause = errno;
+    return cause == 0 ? POSTBAG_OK : postbag__linux_error(cause);
 }

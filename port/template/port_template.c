@@ -242,6 +242,7 @@ static int storage_check(void *ctx, const char *path)
    is_copy_on_write   The database's free pages always count as room.
    is_clock_unsynced  No message gets timequality=unsynced.
    is_clock_presumed  A clock that counts as synchronized is always believed.
+   overwrite_file     The file <db>-witness is replaced, which wears the flash more.
    resize_spare       If the WAL fills the disk, Postbag may be stuck until the
                       disk is enlarged.
    prepare_shm        A full btrfs can end the process (SIGBUS).

@@ -61,6 +61,17 @@ int postbag__side_replace(const struct postbag_port *port, const char *db_path,
     return explain(why, err, "the file cannot be written", path);
 }
 
+int postbag__side_overwrite(const struct postbag_port *port,
+    const char *db_path, const char *path, const void *buf, size_t len,
+    struct postbag_fault *why)
+{
+    if (!POSTBAG__PORT_HAS(port, overwrite_file) ||
+        port->overwrite_file(port->ctx, path, buf, len) != POSTBAG_OK)
+        return postbag__side_replace(port, db_path, path, buf, len, why);
+    postbag__side_inherit(port, db_path, path);
+    return POSTBAG_OK;
+}
+
 int postbag__side_read(const struct postbag_port *port, const char *path,
     void *buf, size_t size, size_t *len_out, struct postbag_fault *why)
 {

@@ -27,6 +27,12 @@ POSTBAG_CHECK int postbag__side_replace(const struct postbag_port *port,
     const char *db_path, const char *path, const void *buf, size_t len,
     struct postbag_fault *why);
 
+/* Like postbag__side_replace, but writes in place if the port can.  That wears the
+ * flash less, but a reader may then see a mix of the old and the new content. */
+POSTBAG_CHECK int postbag__side_overwrite(const struct postbag_port *port,
+    const char *db_path, const char *path, const void *buf, size_t len,
+    struct postbag_fault *why);
+
 /* Reads the file `path` with port->read_file.  The port must provide that
  * function. */
 POSTBAG_CHECK int postbag__side_read(const struct postbag_port *port,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hash.h"
 #include "base/hex.h"
 #include "base/lesser.h"
 #include "base/mem.h"
@@ -22,7 +23,8 @@ static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
 /* Formats the text of <db>-witness.  That file is written without a sync, so the
  * line "end" lets a reader check that it is complete.  Newer values come after
- * that line, where earlier releases ignore them. */
+ * that line, where earlier releases ignore them.  The file is overwritten in place, so
+ * the last line has a checksum, which reveals a mix of two texts. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
 {
@@ -39,10 +41,12 @@ size_t postbag__witness_format(
             runs, sizeof(runs), "runs=%016" PRIx64 "\n", (uint64_t)n->runs);
     (void)postbag__hex_encode(stream, n->stream, sizeof(n->stream));
     (void)postbag__hex_encode(machine, n->machine, sizeof(n->machine));
-    return (size_t)snprintf(out, WITNESS_NOTE_BYTES,
+    size_t len = (size_t)snprintf(out, WITNESS_NOTE_BYTES,
         "stream=%s\nmachine=%s\nfile=%016" PRIx64 "\npath=%016" PRIx64
         "\nnewest=%016" PRIx64 "\nend\n%s%s",
         stream, machine, n->file, n->path, (uint64_t)n->newest, progress, runs);
+    return len + (size_t)snprintf(out + len, WITNESS_NOTE_BYTES - len,
+                     "sum=%016" PRIx64 "\n", hash_bytes(HASH_START, out, len));
 }
 
 /* Read `prefix` and then `count` bytes in hex.  Returns 0 on a mismatch. */
@@ -70,6 +74,18 @@ static int take_number(const char **at, const char *prefix, uint64_t *out)
     return 1;
 }
 
+/* Earlier releases write no checksum, since they replace the file atomically. */
+static int is_torn(const char *text)
+{
+    const char *at = strstr(text, "\nsum=");
+    uint64_t sum = 0;
+
+    if (at == NULL)
+        return 0;
+    uint64_t expected = hash_bytes(HASH_START, text, (size_t)(at + 1 - text));
+    return !take_number(&at, "\nsum=", &sum) || sum != expected;
+}
+
 int postbag__witness_parse(const char *text, struct witness_note *out)
 {
     uint64_t newest = 0;
@@ -78,7 +94,7 @@ int postbag__witness_parse(const char *text, struct witness_note *out)
     int is_whole;
 
     memset(out, 0, sizeof(*out));
-    is_whole = take_hex(&text, "stream=", out->stream, 16) &&
+    is_whole = !is_torn(text) && take_hex(&text, "stream=", out->stream, 16) &&
                take_hex(&text, "\nmachine=", out->machine, 16) &&
                take_number(&text, "\nfile=", &out->file) &&
                take_number(&text, "\npath=", &out->path) &&
@@ -416,7 +432,7 @@ static int write_note(struct file_witness *w, const char **reason_out)
     *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__side_replace(
+    err = postbag__side_overwrite(
         w->port, postbag__db_path(w->db), w->path, text, len, &why);
     *reason_out = postbag__side_reason(&why);
     return err;

@@ -107,8 +107,8 @@ void postbag__witness_step(
  * ends with a NUL. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES]);
-/* Parses the content of <db>-witness.  Returns EINVAL if the text is malformed or
- * truncated. */
+/* Parses the content of <db>-witness.  Returns EINVAL if the text is malformed,
+ * truncated or torn. */
 POSTBAG_CHECK int postbag__witness_parse(
     const char *text, struct witness_note *out);
 /* Decides whether the database was restored or copied.

@@ -3,6 +3,7 @@
  * replace_file, read_file, machine_id, file_id, storage_check, reserve_pages and
  * `room`. */
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -161,6 +162,35 @@ CASE(test_replacing_a_file_with_shorter_content_leaves_no_old_bytes)
     assert_int_equal(replace(path, ""), POSTBAG_OK);
     expect_content(path, "");
     assert_int_equal(count_entries(*state), 1);
+}
+
+static int overwrite(const char *path, const char *text)
+{
+    return port->overwrite_file(port->ctx, path, text, strlen(text));
+}
+
+CASE(test_overwrite_file_changes_only_a_plain_file_of_the_same_size)
+{
+    char path[PATH_MAX];
+    struct stat before;
+    struct stat after;
+
+    if (port->overwrite_file == NULL)
+        return;
+    (void)snprintf(path, sizeof(path), "%s", in_folder(*state, "state"));
+    assert_true(overwrite(path, "one") < 0);
+    assert_int_equal(replace(path, "one"), POSTBAG_OK);
+    assert_int_equal(stat(path, &before), 0);
+    assert_int_equal(overwrite(path, "two"), POSTBAG_OK);
+    assert_int_equal(stat(path, &after), 0);
+    assert_true(after.st_ino == before.st_ino);
+    assert_true(overwrite(path, "three") < 0);
+    assert_true(overwrite(path, "4") < 0);
+    assert_int_equal(symlink(path, in_folder(*state, "soft")), 0);
+    assert_true(overwrite(in_folder(*state, "soft"), "six") < 0);
+    assert_int_equal(link(path, in_folder(*state, "hard")), 0);
+    assert_true(overwrite(path, "ten") < 0);
+    expect_content(path, "two");
 }
 
 CASE(test_replace_file_creates_a_missing_parent_folder)

@@ -6,6 +6,7 @@
 #include <sqlite3.h>
 #include <unistd.h>
 
+#include "postbag/linux.h"
 #include "relay.h"
 #include "unit.h"
 #include "wal_syncs.h"
@@ -266,6 +267,22 @@ CASE(test_witness_file_is_written_seldom_and_never_when_idle)
     assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before);
     relay_close(r);
     assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before);
+}
+
+CASE(test_witness_file_is_overwritten_in_place)
+{
+    b->w.sim.port.overwrite_file = postbag_linux_port()->overwrite_file;
+    struct relay *r = again(b);
+    unsigned before = b->w.sim.calls[SIM_REPLACE_FILE];
+
+    relay_put(r, "t", 2);
+    relay_run_ms(r, 700 * 1000);
+    assert_int_equal(noted(b), 2);
+    assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before);
+    assert_int_equal(unlink(witness_path(b)), 0);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 700 * 1000);
+    assert_int_equal(noted(b), 3);
 }
 
 CASE(test_failure_to_write_the_witness_file_is_logged_once)

@@ -39,8 +39,9 @@ PLAIN_CASE(test_truncated_or_garbled_witness_note_is_refused)
     const struct witness_note was = note(1, 2, 3, 4, 5);
     struct witness_note is;
     char text[WITNESS_NOTE_BYTES];
-    size_t len = postbag__witness_format(&was, text);
 
+    (void)postbag__witness_format(&was, text);
+    size_t len = (size_t)(strstr(text, "end\n") + strlen("end\n") - text);
     for (size_t i = 0; i < len; i++) {
         char kept = text[i];
 
@@ -51,6 +52,42 @@ PLAIN_CASE(test_truncated_or_garbled_witness_note_is_refused)
         text[i] = kept;
     }
     assert_ok(postbag__witness_parse(text, &is));
+}
+
+/* A mix of 0x0ff and 0x100 could read as 0x1ff, and so look like a restore. */
+PLAIN_CASE(test_mix_of_two_witness_notes_is_refused)
+{
+    struct witness_note n[] = {
+        note(1, 2, 3, 4, 0x0ff), note(1, 2, 3, 4, 0x100)};
+    char text[2][WITNESS_NOTE_BYTES];
+    struct witness_note is;
+
+    n[0].progress = n[0].runs = 0x0ff;
+    n[1].progress = n[1].runs = 0x100;
+    size_t len = postbag__witness_format(&n[0], text[0]);
+    assert_int_equal(postbag__witness_format(&n[1], text[1]), len);
+    for (size_t cut = 0; cut < 2 * len; cut++) {
+        char mix[WITNESS_NOTE_BYTES];
+
+        memcpy(mix, text[cut % 2], len + 1);
+        memcpy(mix, text[1 - cut % 2], cut / 2);
+        int is_whole = strcmp(mix, text[0]) == 0 || strcmp(mix, text[1]) == 0;
+        assert_int_equal(postbag__witness_parse(mix, &is),
+            is_whole ? POSTBAG_OK : POSTBAG_EINVAL);
+    }
+}
+
+PLAIN_CASE(test_witness_note_without_a_checksum_is_accepted)
+{
+    struct witness_note was = note(1, 2, 3, 4, 5);
+    struct witness_note is;
+    char text[WITNESS_NOTE_BYTES];
+
+    was.progress = 6;
+    (void)postbag__witness_format(&was, text);
+    *strstr(text, "sum=") = '\0';
+    assert_ok(postbag__witness_parse(text, &is));
+    assert_true(is.newest == 5 && is.progress == 6);
 }
 
 /* ---- verdicts ---- */
