@@ -52,6 +52,36 @@ CASE(test_receipts_keep_up_with_a_grown_window)
     assert_true(count_of("got") - before >= 7 * 280);
 }
 
+/* Lets the answers of a round trip ask for a pause.  Returns how many messages are
+ * sent in the next three seconds. */
+static int64_t sent_after_pause(struct bench *b, const char *pause_ms)
+{
+    b->r.options.bulk_rate = 500;
+    consumer.pause_ms = "0";
+    grow(b);
+    consumer.pause_ms = pause_ms;
+    for (int ms = 0; b->r.e.sender.receipts.resume_us == 0;
+         ms += LINK_TICK_MS) {
+        assert_in_range(ms, 0, 5000);
+        wire_run_ms(b, LINK_TICK_MS);
+    }
+    wire_run_ms(b, 700);
+    consumer.pause_ms = "0";
+    int64_t before = count_of("got");
+    wire_run_ms(b, 3000);
+    return count_of("got") - before;
+}
+
+CASE(test_pause_of_less_than_a_round_trip_only_halves_the_pace)
+{
+    assert_in_range(sent_after_pause(b, "50"), 401, 1000);
+}
+
+CASE(test_longer_pause_restarts_the_drain)
+{
+    assert_in_range(sent_after_pause(b, "1000"), 4, 400);
+}
+
 CASE(test_window_does_not_grow_without_receipts)
 {
     b->r.options.receipt_topic = NULL;
