@@ -8,6 +8,7 @@
 #define FORMAT_MAGIC "SQLite format 3"
 
 enum {
+    FORMAT_PAGE_SIZE_AT = 16, /* two bytes, in which 1 stands for 65536 */
     /* The freelist's first page number, followed by its page count. */
     FORMAT_FREELIST_AT = 32,
     FORMAT_LARGEST_ROOT_AT = 52,

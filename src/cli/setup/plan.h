@@ -57,6 +57,9 @@ struct plan {
     /* The size limits of the outbox and the inbox.  storage_set_limits sets them
      * after plan_make. */
     int64_t max_bytes, inbox_max_bytes;
+    /* Set by storage_set_limits if the database will have small pages, and its disk
+     * has room for more of them in the WAL. */
+    int has_long_wal;
 };
 
 /* Fills `p` from setup's arguments.  It changes nothing on disk.  Returns an

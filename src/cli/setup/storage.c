@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "base/config.h"
 #include "base/lesser.h"
 #include "common/cli.h"
+#include "db/file_format.h"
 #include "db/transaction.h"
 #include "outbox/prefix_store.h"
 #include "outbox/receipt_options.h"
@@ -37,6 +39,9 @@ enum { FLEET_OUTBOX_BYTES = 100 * MIB };
 /* The page size of a new database.  A commit writes whole pages, so small pages
  * wear the flash less. */
 enum { NEW_PAGE_BYTES = KIB };
+/* With this much free space, the WAL gets as many bytes as it has by default with pages
+ * of 4 KiB. */
+enum { LONG_WAL_ROOM = 32 * MIB };
 
 /* Set `out` to the nearest ancestor of `path` that exists.  That ancestor is not
  * necessarily a folder. */
@@ -130,6 +135,23 @@ int storage_awaits_receipts(const char *db)
 
 /* ---- limits ------------------------------------------------------------- */
 
+/* Returns the page size that the database has, or will get.  A connection could leave
+ * side files with the wrong owner, so this reads the file's header. */
+static uint32_t page_bytes(const char *db)
+{
+    unsigned char header[FORMAT_HEADER_BYTES];
+    int fd = open(db, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+
+    if (fd < 0)
+        return NEW_PAGE_BYTES;
+    ssize_t len = read(fd, header, sizeof(header));
+    (void)close(fd);
+    if (len != (ssize_t)sizeof(header))
+        return NEW_PAGE_BYTES;
+    uint32_t bytes = postbag__format_u32(header + FORMAT_PAGE_SIZE_AT) >> 16;
+    return bytes == 1 ? 64 * KIB : bytes;
+}
+
 int storage_set_limits(struct plan *p)
 {
     char folder[PATH_MAX];
@@ -139,6 +161,7 @@ int storage_set_limits(struct plan *p)
     if (p->is_fleet) {
         p->max_bytes = FLEET_OUTBOX_BYTES;
         p->inbox_max_bytes = INBOX_MAX;
+        p->has_long_wal = 1;
         return CLI_OK;
     }
     nearest_folder(p->db, folder);
@@ -152,6 +175,8 @@ int storage_set_limits(struct plan *p)
     p->max_bytes = lesser(greater(room / OUTBOX_SHARE, OUTBOX_MIN), OUTBOX_MAX);
     p->inbox_max_bytes =
         lesser(greater(room / INBOX_SHARE, INBOX_MIN), INBOX_MAX);
+    p->has_long_wal =
+        room >= LONG_WAL_ROOM && page_bytes(p->db) <= NEW_PAGE_BYTES;
     return CLI_OK;
 }
 

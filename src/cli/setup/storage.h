@@ -20,8 +20,8 @@ void storage_choose_lasting(char db[PATH_MAX]);
  * otherwise 0. */
 int storage_awaits_receipts(const char *db);
 
-/* Sets the plan's max_bytes and inbox_max_bytes from the free space on the
- * database's disk. */
+/* Sets the plan's max_bytes, inbox_max_bytes and has_long_wal from the free space on
+ * the database's disk. */
 int storage_set_limits(struct plan *p);
 
 /* Creates the missing folders of the file `path`.  If `owner` is not NULL, that

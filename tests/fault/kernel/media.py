@@ -62,7 +62,7 @@ class Medium:
 class Disk(Medium):
     """A block device with a volatile write cache. The power is cut during a
     flush, when the cache holds the most unflushed data."""
-    options = "relatime"
+    options = "noatime,lazytime"
 
     def __init__(self, name, folder, dice, mib=None):
         super().__init__(name, folder, dice)

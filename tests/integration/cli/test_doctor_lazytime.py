@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What postbag doctor says about lazytime, on real file systems."""
+"""What postbag doctor and setup say about lazytime, on real file systems."""
 import os
 import pathlib
 import re
@@ -17,7 +17,8 @@ class Lazytime(CliTest):
     def saving(self, options="noatime", block=4096, features="has_journal"):
         """Mounts a new ext4 file system and runs `postbag doctor` on it.
         Returns how much writing doctor says that lazytime would save, as (kB
-        per message, MB a day), or None if doctor gives no estimate."""
+        per message, MB a day), or None if doctor gives no estimate.
+        `setup` must say the same, except for a fleet's image."""
         disk = self.path(f"a disk,lazytime {options} {block} {features}")
         image = self.path("image")
         if not CAN_MOUNT or not os.access("/dev/loop-control", os.W_OK):
@@ -34,6 +35,11 @@ class Lazytime(CliTest):
         self.ok("init", f"{disk}/gw.db")
         found = re.search(r"(?m)^lazytime: .* (\d+) kB .* (\d+) MB a day$",
                           self.ok("doctor", f"{disk}/gw.db"))
+        for name, expected in ("a", found and found[0]), ("${device}", None):
+            advice = re.search(r"(?m)^lazytime: .*", self.ok(
+                "setup", "tcp://127.0.0.1", "--offline", "--remote", "--name",
+                name, "--db", f"{disk}/gw.db", "-c", f"{disk}/{len(name)}.ini"))
+            self.assertEqual(advice and advice[0], expected)
         return found and tuple(map(int, found.groups()))
 
     def test_estimated_saving_depends_on_block_size_and_commit_interval(self):

@@ -122,11 +122,12 @@ class File(SetupCase):
                 self.setup("--name", "gw1", *flags)
                 self.assertEqual(options(self.text())["bulk_rate"], rate)
 
-    def test_openwrt_and_production_files_differ_in_only_four_options(self):
+    def test_openwrt_and_production_files_differ_in_only_five_options(self):
         ours, usual = (options(pages.read(f"port/dist/{name}.ini")).items()
                        for name in ("openwrt/postbag", "production"))
         self.assertEqual({key for key, _ in ours ^ usual},
-                         {"device", "db", "max_bytes", "inbox_max_bytes"})
+                         {"device", "db", "max_bytes", "inbox_max_bytes",
+                          "checkpoint_frames"})
 
     def test_setup_leaves_the_keep_alive_at_its_default_for_a_websocket(self):
         for i, (url, keepalive) in enumerate((
@@ -407,6 +408,17 @@ class Database(SetupCase):
         limits = options(self.text())
         self.assertEqual((limits["max_bytes"], limits["inbox_max_bytes"]),
                          ("4096K", "1024K"))
+        self.assertNotIn("checkpoint_frames", limits)
+
+    def test_setup_lets_the_wal_grow_only_if_the_pages_are_small(self):
+        for name in "new.ini", "again.ini":
+            self.ini = self.path(name)
+            self.setup("--name=a")
+            self.assertEqual(options(self.text())["checkpoint_frames"], "900")
+        self.db, self.ini = self.path("own.db"), self.path("own.ini")
+        self.ok("init", self.db)
+        self.setup("--name=a")
+        self.assertNotIn("checkpoint_frames", options(self.text()))
 
     def test_setup_fails_on_a_read_only_folder_and_names_it(self):
         for flag in "--db", "--config":
