@@ -4,6 +4,7 @@
  * arrives one second after that. */
 #include "sender/bulk_limit.h"
 
+#include "base/lesser.h"
 #include "unit.h"
 
 enum { PACKET = 2300, PATH_MS = 1250, SECOND = 1000 * 1000, RING = 64 };
@@ -157,6 +158,67 @@ PLAIN_CASE(test_bulk_limit_does_not_take_a_shaper_for_a_new_path)
     bulk_limit_release(&p.limit, SMALL);
     keep_full(&p, 200, 900);
     assert_in_range(p.limit.bytes, 9000, 18000);
+}
+
+/* ---- a link of 10 kB/s with a round trip of 600 ms ---- */
+
+enum { READING = 400, READING_US = 40 * MS, FAR_US = 600 * MS };
+
+/* Sends for a minute, and returns the bytes per second.  With Nagle's algorithm, PUBACKs
+ * come in one burst per cycle_us.  Every stall_every packets, TCP needs two round trips
+ * to repair a loss. */
+static int64_t drain(struct path *p, int64_t cycle_us, unsigned stall_every)
+{
+    int64_t last_us = 0;
+
+    postbag__bulk_limit_restart(&p->limit, 2 * FAR_US);
+    for (p->now_us = 1; p->now_us < 60 * SECOND; p->answered++) {
+        while (p->sent - p->answered < RING &&
+               bulk_limit_allows(&p->limit, &p->window)) {
+            unsigned at = p->sent++ % RING;
+
+            p->window.packets += READING;
+            p->slots[at] = (struct slot){.packet = READING,
+                .sent_us = p->now_us,
+                .flight = (uint32_t)p->window.packets};
+            p->free_us = greater(p->free_us, p->now_us) + READING_US;
+            int64_t due_us = p->free_us + FAR_US;
+            if (stall_every != 0 && p->sent % stall_every == 0)
+                due_us += 2 * FAR_US;
+            last_us = greater(last_us, (due_us / cycle_us + 1) * cycle_us);
+            p->puback_us[at] = last_us;
+            bulk_limit_take(&p->limit, READING, FAR_US / MS);
+        }
+        p->now_us = p->puback_us[p->answered % RING];
+        postbag__bulk_limit_update(
+            &p->limit, &p->slots[p->answered % RING], p->now_us);
+        bulk_limit_release(&p->limit, READING);
+        p->window.packets -= READING;
+    }
+    return (int64_t)p->answered * READING / 60;
+}
+
+PLAIN_CASE(test_bulk_limit_keeps_the_queue_of_a_steady_link_short)
+{
+    struct path p = {0};
+
+    assert_in_range(drain(&p, 1, 0), 9500, 10100);
+    assert_in_range(p.limit.bytes, 0, 15000);
+}
+
+PLAIN_CASE(test_bulk_limit_keeps_a_link_with_nagles_algorithm_busy)
+{
+    struct path p = {0};
+
+    assert_in_range(drain(&p, 680 * MS, 0), 9500, 10100);
+    assert_in_range(p.limit.bytes, 0, 20000);
+}
+
+PLAIN_CASE(test_bulk_limit_keeps_a_lossy_link_busy)
+{
+    struct path p = {0};
+
+    assert_in_range(drain(&p, 1, 100), 9500, 10100);
 }
 
 int main(void)
