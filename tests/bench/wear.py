@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Measures the bytes written to the device for a message every 10 s and every
-minute, on ext4 with a journal.
+minute, and for a command every minute, on ext4 with a journal.
 
 The benchmark really waits between messages, because ext4 commits its journal
 on a timer. Each case has its own loop device, and all cases run in parallel.
@@ -35,6 +35,23 @@ SETTLE_S = 120
 FULL_S, QUICK_S = recommended.PURGE_S, 300
 PATIENCE_S = 600
 READING = "UPDATE state SET readings = readings + 1; SELECT 'committed';"
+# The textbook outbox of tables.c. Here it sends each message at once, and gets
+# its PUBACK in no time. It deletes nothing, which would only add to its wear.
+TEXTBOOK_TABLES = """
+CREATE TABLE events(id TEXT PRIMARY KEY, topic, payload, created_at,
+                    claimed_at, published_at);
+CREATE INDEX pending ON events(created_at) WHERE published_at IS NULL;"""
+TEXTBOOK_READING = """
+PRAGMA synchronous = FULL;
+BEGIN IMMEDIATE;
+UPDATE state SET readings = readings + 1;
+INSERT INTO events(id, topic, payload, created_at) VALUES
+  (hex(randomblob(18)), 'gw/g10/evt/readings', randomblob(256), unixepoch());
+COMMIT;
+PRAGMA synchronous = NORMAL;
+UPDATE events SET claimed_at = unixepoch() WHERE published_at IS NULL;
+UPDATE events SET published_at = unixepoch() WHERE published_at IS NULL;
+SELECT 'committed';"""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,8 +84,8 @@ class Settings:
     def extend_wal(self, db):
         """Gives the WAL its usual size, so that commits overwrite it in place.
         SQLite takes zeros for an empty WAL. A relay runs a checkpoint after
-        about 250 frames, and SQLite alone after 1000."""
-        frames = 270 if self.alone else 1000
+        about 1 MB at most, and SQLite alone after 1000 frames."""
+        frames = 270 if self.alone else 1020
         pathlib.Path(f"{db}-wal").write_bytes(bytes(frames * (24 + 4096)))
 
     def program(self, firmware, db, ini):
@@ -84,6 +101,8 @@ ALONE = Settings("state alone")
 SETUP = Settings("setup", alone=ALONE)
 AGED = Settings("setup --remote, aged", ("--remote",), "", True, ALONE)
 DEFAULTS = Settings("defaults", None, alone=Settings("state, defaults", None))
+TEXTBOOK = Settings("textbook outbox", None)
+COMMANDS = dataclasses.replace(AGED, name="commands")
 SETTINGS = (
     DEFAULTS, SETUP,
     Settings("setup, ack_delay_ms = 60s", (), "[postbag]\nack_delay_ms = 60s",
@@ -132,16 +151,16 @@ def builds_of(lab):
 
 
 def start_server(lab):
-    """Starts a broker with the back end, and returns the broker."""
+    """Starts a broker with the back end, and returns the broker. Its attribute
+    `backend` is the command line of that back end."""
     home = tempfile.mkdtemp(dir=lab.folder)
     broker = Broker(home)
     lab.callback(broker.clean_up)
     url = f"mqtt://127.0.0.1:{broker.port}"
     rig.init_backend(f"{home}/backend.db")
-    worker = rig.Process(
-        home, "worker",
-        ["/usr/bin/python3", "-B", "-m", "postbag_backend", "run", url],
-        env={"PYTHONPATH": f"{ROOT}/port/backend"}, cwd=home)
+    broker.backend = ["env", "-C", home, f"PYTHONPATH={ROOT}/port/backend",
+                      "/usr/bin/python3", "-B", "-m", "postbag_backend"]
+    worker = rig.Process(home, "worker", [*broker.backend, "run", url])
     lab.callback(worker.clean_up)
     return broker
 
@@ -149,8 +168,10 @@ def start_server(lab):
 class Gateway:
     """One case, with a device of its own."""
     numbers = itertools.count(10)
+    reading = READING
 
-    def __init__(self, lab, url, build, settings, period_s, mount):
+    def __init__(self, lab, server, build, settings, period_s, mount):
+        self.server = server
         self.build, self.settings, self.period_s = build, settings, period_s
         self.name = f"g{next(self.numbers)}"
         self.home = tempfile.mkdtemp(dir=lab.folder)
@@ -158,10 +179,14 @@ class Gateway:
         self.db, self.ini = f"{self.folder}/db", f"{self.home}/gateway.ini"
         self.readings = self.seen_commits = 0
         self.writeback_at = None
-        config = settings.prepare(build.postbag, url, self.name, self.db)
+        config = settings.prepare(build.postbag, server.uri(), self.name,
+                                  self.db)
         recommended.write_config(self.ini, config, run_dir=self.home)
         if settings.is_aged:
             recommended.age(self.db, config, period_s)
+        if settings is TEXTBOOK:
+            self.sql(TEXTBOOK_TABLES + TEXTBOOK_READING * 64)
+            self.reading = TEXTBOOK_READING
         settings.extend_wal(self.db)
         self.writer = rig.Process(self.home, "writer", self.program(),
                                   stdin=subprocess.PIPE, bufsize=0)
@@ -176,7 +201,7 @@ class Gateway:
         return run("sqlite3", "-cmd", ".timeout 60000", self.db, text).strip()
 
     def commit(self):
-        self.writer.popen.stdin.write(f"{READING}\n".encode())
+        self.writer.popen.stdin.write(f"{self.reading}\n".encode())
         self.readings += 1
         self.writer.wait_out("committed", self.readings, PATIENCE_S)
 
@@ -227,11 +252,27 @@ class Gateway:
         return size / readings, commits / readings
 
 
+class CommandedGateway(Gateway):
+    """Gets a command from the back end in place of each reading."""
+
+    def program(self):
+        return [*super().program(), "commands"]
+
+    def commit(self):
+        if self.readings == 0:
+            self.writer.wait_err("subscribed", 1, PATIENCE_S)
+        run(*self.server.backend, "send", self.name, "set", "-m", "1",
+            "--ttl", "1h", "--wait")
+        self.readings += 1
+
+
 def cases(builds):
     """Yields (build's name, settings, period, mount options)."""
-    baselines = dict.fromkeys(settings.alone for settings in SETTINGS)
+    baselines = dict.fromkeys(
+        [*(settings.alone for settings in SETTINGS), TEXTBOOK])
     yield from itertools.product(["this"], baselines, PERIODS_S, MOUNTS)
     yield from itertools.product(builds, SETTINGS, PERIODS_S, MOUNTS)
+    yield from itertools.product(builds, [COMMANDS], [60], MOUNTS)
 
 
 def report(figures):
@@ -249,15 +290,31 @@ def report(figures):
                               for settings in (SETUP, ALONE, DEFAULTS))
     yield Row("every 10 s: setup / the state alone", setup / alone, most=1.45)
     yield Row("every 10 s: setup / defaults", setup / defaults)
+    for period_s, mount, most in ((60, MOUNTS[0], 0.8), (10, MOUNTS[0], 0.65),
+                                  (60, MOUNTS[1], 0.5)):
+        size, _ = figures["this", AGED, period_s, mount]
+        peer = [figures["this", TEXTBOOK, period_s, each][0] for each in MOUNTS]
+        yield Row(f"every {period_s} s, {mount}: aged / the textbook outbox"
+                  " without lazytime", size / peer[0],
+                  f"{size:.0f} / {peer[0]:.0f} B; with lazytime it writes"
+                  f" {peer[1]:.0f} B", most=most)
+    for mount in MOUNTS:
+        size, commits = figures["this", COMMANDS, 60, mount]
+        yield Row(f"device bytes for a command every 60 s, {mount}", size,
+                  f"{commits:.2f} commits")
+        if old := figures.get(("old", COMMANDS, 60, mount)):
+            yield Row("the same / the old build", size / old[0],
+                      f"of {old[0]:.0f} B", most=0.8)
 
 
 def rows(lab):
     if lab.device[0] is None:
         return [Row("device bytes for rare messages", None)]
-    url = start_server(lab).uri()
+    server = start_server(lab)
     builds = builds_of(lab)
-    gateways = {case: Gateway(lab, url, builds[case[0]], *case[1:])
-                for case in cases(builds)}
+    gateways = {
+        case: (CommandedGateway if case[1] is COMMANDS else Gateway)(
+            lab, server, builds[case[0]], *case[1:]) for case in cases(builds)}
     return report(dict(zip(gateways, together(*(
         functools.partial(gateway.measure, lab.size(FULL_S, QUICK_S))
         for gateway in gateways.values())))))

@@ -28,7 +28,7 @@ def median(values):
 def percentile_95(values):
     """The smallest value that 95 % of the values do not exceed."""
     rank = math.ceil(len(values) * 95 / 100)
-    return round(sorted(values)[rank - 1], 1) if values else None
+    return round(sorted(values)[rank - 1], 2) if values else None
 
 
 def settle(link, quiet_s):
