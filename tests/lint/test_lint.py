@@ -93,7 +93,7 @@ class Checks(unittest.TestCase):
     def test_call_check_reports_forbidden_libc_functions(self):
         for call in ("atoi", "socket", "malloc"):
             with self.subTest(call):
-                text = f"int {call}(); int f(void) {{ return {call}(0); }}\n"
+                text = f"int {call}(int);\nint f() {{ return {call}(0); }}\n"
                 self.assert_finds(
                     f"U {call}", {"a.c": text, "b.c": text}, "sh", "-c",
                     'cc -w -fno-builtin -c a.c b.c && "$0" nm core a.o b.o',
