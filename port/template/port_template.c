@@ -29,6 +29,7 @@
  *   that SQLite already has.
  * - `inherit_access`, `make_directory`, `resize_spare`, `prepare_shm`: They follow
  *   no symlink.
+ * - `overwrite_file`: It follows no symlink, and leaves a hard-linked file alone.
  * - `replace_file`, `read_file`, `machine_id`, `storage_check`, `reserve_pages`,
  *   `room`: A full disk or a missing file is not reported as POSTBAG_EIO.
  * - `deflate`, `is_copy_on_write`, `is_clock_unsynced`, `is_clock_presumed`,

@@ -105,8 +105,9 @@ def age(path, config, period_s, most=None):
             " settled_rows, settled_bytes) SELECT 'main', 0, n, n, n, n, bytes"
             " FROM (SELECT count(*) AS n,"
             "  sum(length(topic) + length(payload)) AS bytes FROM outbox)")
-        db.execute("UPDATE outbox_receipt SET confirmed = ? WHERE lane = 0",
-                   [len(times)])
+        if db.execute("PRAGMA table_info(outbox_receipt)").fetchall():
+            db.execute("UPDATE outbox_receipt SET confirmed = ? WHERE lane = 0",
+                       [len(times)])
         db.executemany(
             "INSERT INTO outbox_acks(dest, lane, upto, boot, at_ms, mono_ms)"
             " VALUES ('main', 0, ?, zeroblob(16), ?, ?)",

@@ -11,12 +11,6 @@ static int64_t confirmed(struct bench *b)
         b->w.t.app, "SELECT confirmed FROM outbox_receipt WHERE lane = 0");
 }
 
-static int64_t acked(struct bench *b)
-{
-    return sql_get(
-        b->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0");
-}
-
 /* Sends two messages.  receipt_s delays the question about the second, and its answer
  * has just arrived on return. */
 static struct relay *confirm_late(struct bench *b)
@@ -36,17 +30,14 @@ static struct relay *confirm_late(struct bench *b)
     return r;
 }
 
-CASE(test_delayed_answer_is_saved_with_the_next_cursor)
+CASE(test_delayed_answer_is_saved_with_the_next_commit)
 {
     struct relay *r = confirm_late(b);
 
     serve_s(r, 30);
+    assert_int_equal(confirmed(b), 1);
     relay_put(r, "t", 1);
-    for (int ms = 0; acked(b) < 3; ms += 50) {
-        assert_in_range(ms, 0, 11000);
-        assert_int_equal(confirmed(b), 1);
-        relay_run_ms(r, 50);
-    }
+    relay_run_ms(r, 50);
     assert_int_equal(confirmed(b), 2);
 }
 
