@@ -106,8 +106,8 @@ def age(path, config, period_s, most=None):
             " FROM (SELECT count(*) AS n,"
             "  sum(length(topic) + length(payload)) AS bytes FROM outbox)")
         if db.execute("PRAGMA table_info(outbox_receipt)").fetchall():
-            db.execute("UPDATE outbox_receipt SET confirmed = ? WHERE lane = 0",
-                       [len(times)])
+            db.execute("UPDATE outbox_receipt SET confirmed = ?"
+                       " WHERE lane = 0", [len(times)])
         db.executemany(
             "INSERT INTO outbox_acks(dest, lane, upto, boot, at_ms, mono_ms)"
             " VALUES ('main', 0, ?, zeroblob(16), ?, ?)",

@@ -293,7 +293,7 @@ def report(figures):
     for period_s, mount, most in ((60, MOUNTS[0], 0.8), (10, MOUNTS[0], 0.65),
                                   (60, MOUNTS[1], 0.5)):
         size, _ = figures["this", AGED, period_s, mount]
-        peer = [figures["this", TEXTBOOK, period_s, each][0] for each in MOUNTS]
+        peer = [figures["this", TEXTBOOK, period_s, one][0] for one in MOUNTS]
         yield Row(f"every {period_s} s, {mount}: aged / the textbook outbox"
                   " without lazytime", size / peer[0],
                   f"{size:.0f} / {peer[0]:.0f} B; with lazytime it writes"

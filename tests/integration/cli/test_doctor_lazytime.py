@@ -38,7 +38,8 @@ class Lazytime(CliTest):
         for name, expected in ("a", found and found[0]), ("${device}", None):
             advice = re.search(r"(?m)^lazytime: .*", self.ok(
                 "setup", "tcp://127.0.0.1", "--offline", "--remote", "--name",
-                name, "--db", f"{disk}/gw.db", "-c", f"{disk}/{len(name)}.ini"))
+                name, "--db", f"{disk}/gw.db",
+                "-c", f"{disk}/{len(name)}.ini"))
             self.assertEqual(advice and advice[0], expected)
         return found and tuple(map(int, found.groups()))
 
