@@ -47,22 +47,35 @@ static int is_control(unsigned code)
     return code < 0x20 || (code >= 0x7f && code < 0xa0);
 }
 
+/* Print the start of a text, up to the first character that needs an escape, and
+ * return its length.  One write for all of it is much faster than one for each
+ * character. */
+static size_t put_unescaped(
+    FILE *to, const unsigned char *s, size_t len, int is_json)
+{
+    size_t at = 0;
+
+    while (at < len) {
+        unsigned code = s[at];
+        size_t n = code < 0x80 ? 1 : decode(s + at, len - at, &code);
+
+        if (n == 0 || is_control(code) ||
+            (is_json && (code == '"' || code == '\\')))
+            break;
+        at += n;
+    }
+    (void)fwrite(s, 1, at, to);
+    return at;
+}
+
 void out_plain(FILE *to, const char *text, size_t len)
 {
     const unsigned char *s = (const unsigned char *)text;
 
-    while (len > 0) {
-        unsigned code = 0;
-        size_t n = decode(s, len, &code);
-
-        if (n > 0 && !is_control(code)) {
-            (void)fwrite(s, 1, n, to);
-        } else {
-            (void)fprintf(to, "\\x%02x", s[0]);
-            n = 1;
-        }
-        s += n;
-        len -= n;
+    for (size_t at = 0; at < len;) {
+        at += put_unescaped(to, s + at, len - at, 0);
+        if (at < len)
+            (void)fprintf(to, "\\x%02x", s[at++]);
     }
 }
 
@@ -111,19 +124,18 @@ static void put_json(FILE *to, const char *text, size_t len)
     const unsigned char *s = (const unsigned char *)text;
 
     (void)fputc('"', to);
-    while (len > 0) {
+    for (size_t at = 0; at < len;) {
+        at += put_unescaped(to, s + at, len - at, 1);
+        if (at == len)
+            break;
         unsigned code = 0xfffd;
-        size_t n = decode(s, len, &code);
+        size_t n = decode(s + at, len - at, &code);
 
         if (n == 0 || is_control(code))
             (void)fprintf(to, "\\u%04x", code);
-        else if (code == '"' || code == '\\')
-            (void)fprintf(to, "\\%c", (int)code);
         else
-            (void)fwrite(s, 1, n, to);
-        n = n > 0 ? n : 1;
-        s += n;
-        len -= n;
+            (void)fputs(code == '"' ? "\\\"" : "\\\\", to);
+        at += n > 0 ? n : 1;
     }
     (void)fputc('"', to);
 }
@@ -338,15 +350,17 @@ const char *hex_of(char *out, size_t size, const void *bytes, size_t len)
 
 void hex_print(FILE *to, const void *bytes, size_t len)
 {
-    const unsigned char *b = bytes;
+    enum { PART = 256 };
+    char text[PART * 2 + 1];
 
-    for (size_t i = 0; i < len; i++)
-        (void)fprintf(to, "%02x", b[i]);
+    for (size_t at = 0; at < len; at += PART)
+        (void)fputs(
+            hex_of(text, sizeof(text), (const char *)bytes + at, len - at), to);
 }
 
 void base64_print(FILE *to, const void *bytes, size_t len)
 {
-    enum { PART = 48 };
+    enum { PART = 384 };
     char text[PART / 3 * 4 + 1];
 
     for (size_t at = 0; at < len; at += PART) {
