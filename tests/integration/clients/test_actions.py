@@ -132,6 +132,23 @@ class Actions(MockRelay):
         self.assertEqual(self.count("inbox WHERE attempts = 1"), 10)
         self.assertEqual(self.db.value("SELECT runs FROM inbox_action"), 10)
 
+    def test_waiting_commands_run_in_order_and_are_not_read_for_each_run(self):
+        def read_bytes():
+            counters = Path(f"/proc/{app.popen.pid}/io").read_text()
+            return int(counters.split()[1])
+
+        ids, size = ["hold", *(f"ok,,{n}" for n in range(60))], 50000
+        for id in ids:
+            self.store(id, payload=bytes(size))
+        app = self.app(pragma="cache_size = 20")
+        self.wait_claimed(len(ids))
+        self.db.run("DELETE FROM inbox WHERE id = ?", ids.pop(30))
+        before = read_bytes()
+        self.go()
+        self.endings()
+        self.assertEqual(self.calls(), [f"run {id}" for id in ids])
+        self.assertLess(read_bytes() - before, 45 * len(ids) * size)
+
     def test_copy_of_a_begun_command_has_nowhere_to_reply(self):
         self.store("ok")
         self.store("ok", consumer="audit")

@@ -225,6 +225,17 @@ class Handlers:
         self.assertEqual(self.inbox("state, error"), [
             ("dead", "the transaction ended while the handler ran")])
 
+    def test_command_that_expires_in_the_wait_for_the_lock_is_not_run(self):
+        self.store("ok", expires_ms=1500)
+        end_ms = mono_ms() + 1500
+        self.db.run("BEGIN IMMEDIATE")
+        self.app(sayReady=True).wait_out("ready")
+        rig.wait_for(lambda: mono_ms() > end_ms + 20, "it has expired")
+        self.db.run("ROLLBACK")
+        rig.wait_for(lambda: self.inbox("state") != [("due",)], "it has ended")
+        self.assertEqual(self.inbox("state"), [("dead",)])
+        self.assertEqual(self.effects(), [])
+
     def test_handler_can_use_a_nested_transaction(self):
         self.store("nested")
         self.once()

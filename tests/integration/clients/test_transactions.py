@@ -5,6 +5,9 @@ import asyncio
 import contextlib
 import contextvars
 import errno
+import functools
+import io
+import itertools
 import os
 import signal
 import sqlite3
@@ -22,6 +25,7 @@ import languages
 import pages
 import rig
 from node_tools import HERE
+from test_actions import store
 
 sys.path[:0] = [str(languages.Python.CLIENT.parent), str(HERE.parent / "cli")]
 import postbag  # noqa: E402
@@ -177,6 +181,125 @@ class Sqlite3(Case):
             marks = {(one[:8], len(one) == 9) for one in boots}
             self.assertEqual(len(marks), 1, boots)
             self.assertEqual(list(times), sorted(times))
+
+
+class Handlers(Case):
+    """A handler cannot end its transaction, although the connection keeps its
+    compiled statements from one command to the next."""
+
+    def setUp(self):
+        super().setUp()
+        self.ids = itertools.count()
+        self.use(postbag.connect(self.db_path))
+
+    def use(self, db):
+        self.addCleanup(db.close)
+        self.own = db
+        self.inbox = postbag.Inbox(db).on("commands", self.handler)
+
+    def handler(self, _):
+        self.own.execute(INSERT)
+        self.body(self.own)
+
+    def handle(self, body=lambda db: None):
+        """Returns the command's error, and the number of committed rows."""
+        self.body, id, before = body, next(self.ids), self.count("state")
+        store(self.db, id)
+        with contextlib.redirect_stderr(io.StringIO()):
+            self.assertTrue(self.inbox.step())
+        error = self.db.value("SELECT error FROM inbox WHERE id = ?", id)
+        self.db.run("DELETE FROM inbox")
+        return error, self.count("state") - before
+
+    def assert_refused(self, body):
+        error, rows = self.handle(body)
+        self.assertRegex(error or "", "must not begin, commit or roll back")
+        self.assertEqual(rows, 0)
+
+    def warm_up(self):
+        for _ in range(3):
+            self.assertEqual(self.handle(), (None, 1))
+
+    def test_handler_cannot_end_its_transaction_by_a_cached_statement(self):
+        def block(db):
+            with db:
+                pass
+
+        ways = [block, lambda db: db.commit(), lambda db: db.rollback(),
+                lambda db: db.executescript("SELECT 1"),
+                lambda db: setattr(db, "isolation_level", None),
+                *(lambda db, sql=sql: sqlite3.Cursor(db).execute(sql)
+                  for sql in ("COMMIT", "END", "ROLLBACK"))]
+        for db in self.own, self.connect(isolation_level=None):
+            self.use(db)
+            for way, is_cached in itertools.product(ways, (False, True)):
+                self.warm_up()
+                if is_cached:
+                    db.execute("BEGIN")
+                    way(db)
+                    db.rollback()
+                    with postbag.transaction(db):
+                        pass
+                self.assert_refused(way)
+
+    def test_release_of_a_savepoint_in_a_handler_commits_nothing(self):
+        def release(db):
+            db.execute("SAVEPOINT mine")
+            db.execute("RELEASE mine")
+            raise KeyError("later")
+
+        self.warm_up()
+        self.assertEqual(self.handle(release), ("KeyError: 'later'", 0))
+
+    def test_handler_cannot_begin_again_after_a_conflict_has_rolled_back(self):
+        def begin_again(db):
+            with contextlib.suppress(sqlite3.IntegrityError):
+                db.execute("INSERT OR ROLLBACK INTO state VALUES (0), (0)")
+            with postbag.transaction(db):
+                db.execute(INSERT)
+
+        self.warm_up()
+        self.assert_refused(begin_again)
+
+    def test_own_authorizer_holds_until_a_handler_runs(self):
+        self.warm_up()
+        self.own.set_authorizer(lambda action, *_: sqlite3.SQLITE_DENY * (
+            action == sqlite3.SQLITE_INSERT))
+        self.assertRaisesRegex(sqlite3.Error, "not authorized",
+                               self.own.execute, INSERT)
+        self.assert_refused(lambda db: db.commit())
+        self.assertEqual(self.handle(
+            lambda db: db.set_authorizer(lambda *_: sqlite3.SQLITE_DENY)),
+            (None, 1))
+        self.assert_refused(lambda db: db.commit())
+
+    def python_calls(self, work):
+        calls = []
+        sys.setprofile(lambda frame, event, _: event == "call"
+                       and calls.append(frame.f_code.co_name))
+        try:
+            work()
+        finally:
+            sys.setprofile(None)
+        return calls
+
+    def test_compiling_outside_a_handler_cannot_swallow_an_interrupt(self):
+        self.warm_up()
+        self.assertEqual(self.python_calls(functools.partial(
+            self.own.execute, "SELECT max(n) FROM state")), [])
+
+    def test_statements_of_a_handler_are_not_compiled_for_each_command(self):
+        def count_callbacks(db):
+            counts.append(len(self.python_calls(
+                functools.partial(db.execute, "DELETE FROM state WHERE 0"))))
+
+        counts = []
+        self.warm_up()
+        for _ in range(3):
+            self.assertEqual(self.handle(count_callbacks), (None, 1))
+            with postbag.transaction(self.own):
+                put(self.own)
+        self.assertEqual([count > 0 for count in counts], [True, False, False])
 
 
 class Async(Case):
