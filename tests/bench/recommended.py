@@ -80,10 +80,11 @@ def cursor_saves(times, delay_s):
     yield len(times), times[-1]
 
 
-def age(path, config, period_s, most=None):
+def age(path, config, period_s, most=None, payload="randomblob(256)"):
     """Fills a new database as if an earlier boot had delivered readings until
     now.  One purge is due, and the other readings expire as fast as new ones
-    come.  For a small disk, `most` limits them to the oldest."""
+    come.  For a small disk, `most` limits them to the oldest.  `payload` is an
+    SQL expression."""
     options = config["postbag"]
     span_s = amount(options["keep_s"]) + PURGE_S
     begun = time.time() - span_s
@@ -97,7 +98,7 @@ def age(path, config, period_s, most=None):
     with contextlib.closing(sqlite3.connect(path)) as db, db:
         db.executemany(
             "INSERT INTO outbox(topic, payload, boot, created_ms, mono_ms)"
-            " VALUES (?, randomblob(256), zeroblob(8), ?, ?)",
+            f" VALUES (?, {payload}, zeroblob(8), ?, ?)",
             ((topic, *clocks(at)) for at in times))
         db.execute("INSERT OR IGNORE INTO outbox_dest(name) VALUES ('main')")
         db.execute(

@@ -49,7 +49,7 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
     nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev
     btrfs-progs chromium chromium-driver python3-selenium qemu-system-mips
     podman runc iptables python3-coverage)
-bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
+bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt faketime)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
 # The linters of other LLVM versions disagree, so their tests skip without 14.
