@@ -232,7 +232,7 @@ class Sqlite(OnSqlite, Contents, Case):
             self.assertEqual(
                 set(re.findall(r"reports the problem (\w+)", text)),
                 {"future"})
-            self.assertRegex(text, r"lost its session\. (\w+ )?Nothing is")
+            self.assertRegex(text, r"lost its session\. [^.]*Nothing is")
 
     def test_a_remedy_omits_a_name_that_is_not_a_plain_word(self):
         for name in "*", "a;b", "--yes", "a`b`":

@@ -92,7 +92,7 @@ class Claims:
         scene.receive(self.db, health(problems={"lease": "WARNING"}))
         self.assertIn("a PAST EVENT Earlier: Its relay crash", self.text("/"))
         self.assertRegex(self.text("/gateway?name=a"), "No present problem is"
-                         " known. Past events .* Its relay crashed")
+                         " known.* Past events .* Its relay crashed")
 
     def test_an_old_backlog_does_not_vouch_for_the_newest_message(self):
         scene.store(self.db, health(pending=0), message(1), health("offline"))
@@ -157,7 +157,7 @@ class Search:
 
     def test_a_message_is_found_whatever_became_of_it(self):
         for number, (handler, state) in enumerate((
-                (None, "It is stored"), (lambda *_: None, "Only its id is"),
+                (None, "It is stored"), (lambda *_: None, "has taken it"),
                 (fail(KeyError("x")), "dead letter. .* KeyError"),
                 (fail(RetryLater("busy")), "not applied yet. .* busy"))):
             id_ = f"{ID[:-1]}{number}"

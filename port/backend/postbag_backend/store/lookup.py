@@ -43,6 +43,7 @@ PROBE = f"""SELECT name FROM postbag_gateway WHERE number IN (
 
 class Names(NamedTuple):
     """The gateways whose name matches."""
+    has_match: bool
     condition: str  # for a column `gateway`
     values: Row
     exact: str | None
@@ -55,23 +56,24 @@ class Key(NamedTuple):
     id: str
 
 
-def names(db: Database, words: Words) -> Names | None:
-    """None if no name matches."""
-    values = words.in_ascii("name")[1]
-    unusual = [name for name, in db.run(" UNION ".join(
-        f"SELECT {each} {is_unusual(each.split()[0])}" for each in NAMES))
-        if isinstance(name, str) and words.match(name)]
+def names(db: Database, words: Words, is_thorough: bool) -> Names:
+    """Unless `is_thorough`, `has_match` covers only registered gateways."""
+    unusual: list[str] = []
     shortest: list[str] = []
-    for each in NAMES:
+    for each in NAMES if is_thorough else NAMES[:1]:
         column = each.split()[0]
-        shortest = shortest or [name for name, in db.run(
-            f"SELECT {each} {words.in_ascii(column)[0]}"
-            f" ORDER BY length({column}) LIMIT 1", *values)]
-    if not unusual and not shortest:
-        return None
+        unusual += [name for name, in db.run(
+            f"SELECT DISTINCT {each} {is_unusual(column)}")
+            if isinstance(name, str) and words.match(name)]
+        condition, values = words.in_ascii(column)
+        shortest += [name for name, in db.run(
+            f"SELECT {each} {condition} ORDER BY length({column}) LIMIT 1",
+            *values)]
+    condition, values = words.in_ascii("gateway")
     return Names(
-        f"({words.in_ascii('gateway')[0]} OR gateway {{among}})",
-        (*values, json_array(unusual)),
+        bool(shortest or unusual),
+        f"({condition} OR gateway {{among}})" if unusual else condition,
+        (*values, json_array(unusual)) if unusual else values,
         next((name for name in shortest + unusual
               if fold(str(name)) == words.folded), None))
 

@@ -64,10 +64,11 @@ def between(db: Database, gateway: str, least: int,
         return (f"gateway = ? AND number >= ? AND number < ? AND {BLOCK} IN"
                 f" ({BLOCKS} WHERE n <= ? >> 13) ORDER BY {BLOCK} DESC,"
                 " number DESC", (gateway, least, before, least - 1, before))
-    # No other index can serve these comparisons, and they also end the scan.
-    return ("(gateway, number) >= (?, ?) AND (gateway, number) < (?, ?)"
-            " ORDER BY gateway DESC, number DESC",
-            (gateway, least, gateway, before))
+    # No other index can serve the pairs, which also begin and end the scan.
+    # BETWEEN shows the planner how few rows they select.
+    return ("(gateway, number) >= (?, ?) AND (gateway, number) < (?, ?) AND"
+            " gateway BETWEEN ? AND ? ORDER BY gateway DESC, number DESC",
+            (gateway, least, gateway, before, gateway, gateway))
 
 
 def exists(db: Database) -> bool:

@@ -66,7 +66,9 @@ def _waiting(row: Record | None) -> Cause:
         "Its last report arrived at ", exact_time(row["reported_ms"]),
         f", and counted {plural(pending, 'waiting message')}",
         f" and {unconfirmed:,} without a receipt" if unconfirmed else None,
-        ". Newer messages may wait there too.")
+        ". Newer messages may wait there", "." if row["online"] else join(
+            ", and it has not been heard since ",
+            exact_time(row["contact_ms"]) or "then", "."))
 
 
 def _given_up(row: Record | None) -> Cause:

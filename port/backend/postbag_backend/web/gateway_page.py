@@ -76,19 +76,22 @@ def _problems(row: Record, now: frame.Situation) -> Html:
             None if found.is_event else severity(levels[name]),
             problems.remedy(found, row["gateway"])))
     reported = exact_time(row["reported_ms"])
-    note = reported and join("as far as it had reported them at ", reported)
+    note = reported and join(" Its last report arrived at ", reported, ".")
     return join(
-        section("Problems", note, PROBLEMS, present,
-                "No present problem is known." if now.is_listening
+        section("Problems", None, PROBLEMS, present,
+                join("No present problem is known.", note) if now.is_listening
                 else "The server cannot tell now whether it has any."),
         section("Past events", None, ("Event:wide", *PROBLEMS[1:]), past, "")
         if past else None)
 
 
 def _details(problem: str, row: Record) -> Html | None:
-    topic = _reported_text(row, "refused_topic")
-    if problem == "refused" and topic:
-        return tag("small", "Most refused topic: ", topic)
+    if problem in (row["health"].get("problems") or {}):
+        topic = problem == "refused" and _reported_text(row, "refused_topic")
+        return join(
+            tag("small", "Most refused topic: ", topic) if topic else None,
+            tag("small", "In its report of ", exact_time(row["reported_ms"]))
+            if row["reported_ms"] else None)
     if problem in ("lost_confirmed", "may_lack"):
         return join(*(tag("small", f"Period: {loss(each)}.")
                       for each in row["losses"]))

@@ -13,9 +13,9 @@ from .server import Query, Response
 # For each state of `messages.trace`, its colour and its meaning.
 STATES = {
     "stored": ("ok", "It is stored on the server."),
-    "applied": ("ok", "Only its id is left. A handler or the application has"
-                " taken it, or it was pruned. A discarded dead letter,"
-                " and a value that was skipped as outdated, look the same."),
+    "applied": ("ok", "A handler or the application has taken it, or it was"
+                " pruned. A discarded dead letter, and a value that was"
+                " skipped as outdated, look the same."),
     "postponed": ("warning", "It is not applied yet. The handler gets it again"
                   " later, by itself."),
     "dead": ("critical", "The server could not apply it, and keeps it as a"
@@ -61,6 +61,14 @@ def render(db: Database, query: Query) -> Response:
         join(lists.cut_off(stored), links(("Search further", url(
             "message", **key._asdict(), before=stored.before))))
         if is_open else None,
+        lists.commands(
+            "Commands that it has caused", None,
+            command_facts.read(db, caused), now, join(
+                "None is linked to it. The application may have sent one under"
+                " an id of its own, so look at ", tag(
+                    "a", "the gateway's commands",
+                    href=url("commands", gateway=gateway)), "."))
+        if not (rows and rows[0]["command"]) else None,
         section("What became of it", None, PLACES, [
             (badge(each["state"], STATES[each["state"]][0]),
              foreign(each["consumer"]) if len(places) > 1 else None,
@@ -68,9 +76,8 @@ def render(db: Database, query: Query) -> Response:
              error_text(each["detail"]) if each["state"] in pending else None)
             for each in places if not is_open or each["state"] in pending],
             "The server has its id. Whether it is also stored is still open."),
-        lists.commands("Commands that it has caused", None,
-                       command_facts.read(db, caused), now, "")
-        if caused else None, reloads=bool(pending))
+        reloads=bool(pending) or any(
+            each["state"] in ("waiting", "unknown") for each in caused))
 
 
 def _heading(gateway: str) -> Html:

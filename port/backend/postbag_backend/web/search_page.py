@@ -31,9 +31,8 @@ def render(db: Database, query: Query, show: str) -> Response:
     words, is_thorough = Words(typed), "all" in query
     now = frame.read(db)
     with db.transaction(write=False):
-        names = lookup.names(db, words) if words else None
-        search = _condition(db, words, names, now)
         is_complete = is_thorough or lookup.is_small(db)
+        search, exact = _gateways(db, words, now, is_complete)
         commands = lookup.commands(db, typed)
         if words and not commands and (is_complete or not search):
             commands = lookup.similar_commands(db, typed, is_thorough)
@@ -58,9 +57,9 @@ def render(db: Database, query: Query, show: str) -> Response:
         _commands(db, commands, typed, now)
         if commands and page == 1 else None,
         _messages(keys) if keys and page == 1 else None,
-        tag("p", "Open the gateway ", gateway_link(names.exact), ".",
+        tag("p", "Open the gateway ", gateway_link(exact), ".",
             class_="card")
-        if names and names.exact and len(gateways) > 1 else None,
+        if exact and len(gateways) > 1 else None,
         gateway_list.render("Gateways", gateways, page, now, q=typed,
                             show=show) if gateways or page > 1 else None]
     return frame.document(
@@ -68,27 +67,38 @@ def render(db: Database, query: Query, show: str) -> Response:
         *parts if any(parts) else [_nothing(typed, is_complete)], search=typed)
 
 
-def _condition(db: Database, words: Words, names: lookup.Names | None,
-               now: frame.Situation) -> tuple[str, Row] | None:
-    """Selects the gateways whose name, state or problem matches."""
-    conditions = [names.condition] if names else []
+def _gateways(db: Database, words: Words, now: frame.Situation,
+              is_complete: bool) -> tuple[tuple[str, Row] | None, str | None]:
+    """A condition for the gateways whose name, state or problem matches, and
+    the one of this very name. Judging the fleet is slow, so the condition is
+    None if nothing can match."""
+    if not words:
+        return None, None
+    conditions = _problems(words, now)
+    names = lookup.names(db, words, is_complete)
+    if not (conditions or names.has_match or lookup.is_uuid(words.folded)):
+        names = names if is_complete else lookup.names(db, words, True)
+        if CODE_NAME.fullmatch(words.folded) and lookup.is_reported(
+                db, words.folded):  # by a later release
+            conditions.append(overview.HAS_PROBLEM.format(words.folded))
+    if not conditions and not names.has_match:
+        return None, None
+    return (" OR ".join([names.condition, *conditions]),
+            names.values), names.exact
+
+
+def _problems(words: Words, now: frame.Situation) -> list[str]:
+    known = [*remedies.PROBLEMS.values(),
+             *(remedies.TABLE[name] for name in SPECIAL)]
+    if not now.is_listening:
+        known.append(problems.UNHEARD)
+    conditions = [f"{overview.HAS_PROBLEM.format(each.shown_as or each.name)}"
+                  f" AND {SPECIAL.get(each.name, 'true')}"
+                  for each in known if _is_meant(words, each)]
     if words.folded in STATES and (now.is_listening
                                    or words.folded not in ("ok", "online")):
         conditions.append(STATES[words.folded])
-    known = [*remedies.PROBLEMS.values(), *map(remedies.TABLE.__getitem__,
-                                               SPECIAL)]
-    if not now.is_listening:
-        known.append(problems.UNHEARD)
-    meant = [each for each in known if _is_meant(words, each)]
-    if (not conditions and not meant and CODE_NAME.fullmatch(words.folded)
-            and lookup.is_reported(db, words.folded)):  # by a later release
-        meant.append(remedies.find(words.folded))
-    conditions += [
-        f"{overview.HAS_PROBLEM.format(each.shown_as or each.name)}"
-        f" AND {SPECIAL.get(each.name, 'true')}" for each in meant]
-    if not conditions:
-        return None
-    return " OR ".join(conditions), names.values if names else ()
+    return conditions
 
 
 def _is_meant(words: Words, problem: remedies.Problem) -> bool:

@@ -16,13 +16,15 @@ NOTHING = "Nothing."
 ANEW = "To try again, send a new command."
 REFUND = "You may refund it."
 NOT_YET = "Do not refund it yet, and do not send it again. It can still run."
-BY_HAND = ("Only if the machine or its own records show that it has not run."
-           " The server does not know.")
+BY_HAND = ("The server cannot clear it for a refund. Only a check of the"
+           " machine can, once the command can no longer start.")
 CHECK = ("Have someone check the machine. It may have acted fully, partly or"
          " not at all.")
+STAYS = ("A command stays in the inbox while its handler is busy, or if no"
+         " handler takes it.")
 REPAIR = ("If this lasts, have the program that handles this command started"
           " or repaired. For an operator on the server: `postbag-backend"
-          " inspect` shows the gateway's inbox.")
+          " inspect NAME` shows the gateway's inbox.")
 
 
 @dataclass(frozen=True)
@@ -164,8 +166,7 @@ def _sent(facts: Facts, now: Situation) -> Story:
     return Story(
         "It was sent, and " + ("probably waits" if is_heard else "may wait")
         + " in the gateway's inbox.", "", has_run,
-        _sentences("The gateway's reply.", where, "It stays there while its"
-                   " handler is busy, or if no handler takes it.", stuck),
+        _sentences("The gateway's reply.", where, STAYS, stuck),
         prose(REPAIR), NOT_YET)
 
 
@@ -190,9 +191,8 @@ def _unknown(facts: Facts, now: Situation) -> Story:
             "It has reached the gateway's inbox, but has no reply.", "warning",
             join("Not known. At ", asked, " the gateway confirmed that the"
                  " command had reached its inbox. No reply has come."),
-            "The reply of its handler. The command waits in the gateway's"
-            " inbox if no handler takes it. No further verdict will come.",
-            _sentences(prose(REPAIR), _lateness(facts, now), CHECK), BY_HAND)
+            f"The reply of its handler. {STAYS} No further verdict will come.",
+            _sentences(_lateness(facts, now), CHECK, prose(REPAIR)), BY_HAND)
     if not row["sends"]:
         unknown = ("Not known. The server has no record of sending it. But a"
                    " restore can hide a send, or undo a cancel.")
@@ -231,8 +231,8 @@ def _lateness(facts: Facts, now: Situation) -> object:
     if facts.deadline_ms > now.now_ms:
         return join("It can still start until ", exact_time(facts.deadline_ms),
                     ", so wait for that.")
-    return ("Its deadline has passed, so it does not start any more, unless"
-            " the gateway's clock is wrong.")
+    return ("Its deadline has passed, so it should not start any more. It"
+            " still can if the gateway's clock is wrong.")
 
 
 def _sentences(*parts: object) -> Html:
