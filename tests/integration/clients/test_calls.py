@@ -244,7 +244,7 @@ class Node(languages.Node, languages.Case):
         if subprocess.run([*unshare, "true"], check=False).returncode:
             self.skipTest("not permitted: a namespace")
         subprocess.run(
-            [*unshare, "node", "-e", "const p = require('postbag'),"
+            [*unshare, *self.PROGRAM, "-e", "const p = require('postbag'),"
              " db = p.connect(process.argv[1]);"
              " p.transaction(db, () => p.put(db, 't', 'x'))", self.db_path],
             env={**os.environ, **self.env}, check=True, timeout=rig.WAIT_S)
