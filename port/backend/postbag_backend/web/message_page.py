@@ -97,9 +97,10 @@ def _unknown(db: Database, now: frame.Situation, gateway: str,
 def _record(key: lookup.Key, row: Record, now_ms: int) -> Html:
     return titled("Record", None, facts({
         "Id": identifier(key.id), "Topic": foreign(row.get("topic")),
-        "Event": lists.event_time(row) if row else "not found",
-        "Arrival": both_times(row.get("received_ms"), now_ms)
-        or ("not recorded" if row else "not found"),
+        "Event": lists.event_time(row) if row else None,
+        "Arrival": both_times(row.get("received_ms"), now_ms) or (
+            "not recorded" if row else "The id alone does not show its topic"
+            " and its times."),
         "Next attempt": both_times(row.get("due_ms"), now_ms),
         "Bytes": number(row.get("bytes")),
         "Reply to": row.get("command") and command_link(
