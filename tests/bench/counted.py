@@ -123,10 +123,10 @@ def lone_message(lab):
               own=max(engine + others, 12))
 
 
-def instructions(lab, folder, **words):
+def instructions(lab, folder, work=WORK, **words):
     """{function: what it and all that it calls has executed}"""
     lab.work(folder, program=("valgrind", "--tool=callgrind",
-                              "--callgrind-out-file=calls", WORK), **words)
+                              "--callgrind-out-file=calls", work), **words)
     text = run("callgrind_annotate", "--inclusive=yes", "--threshold=100",
                "--auto=no", "calls", cwd=folder).replace(",", "")
     return {name: int(count) for count, name in reversed(
@@ -158,6 +158,24 @@ def hot_paths(lab):
                   sum(drain[f"postbag__{part}"] for part in parts) / 4000)
 
 
+def against_old_build(lab):
+    """That build needs its own bench_work."""
+    if not lab.old_build:
+        return
+    works = WORK, pathlib.Path(lab.old_build, "bin/bench_work").resolve()
+    words = {"commits": 512, **OFFLINE, **recommended.storage_words()}
+    with lab.empty() as one, lab.empty() as other:
+        new, old = (instructions(lab, folder, work, **words)
+                    for folder, work in zip((one, other), works))
+    for name, parts in (("a put", ["put"]),
+                        ("a transaction", ["begin", "put", "commit"]),
+                        ("a step", ["step"])):
+        ours, theirs = (sum(counts[f"postbag_{part}"] for part in parts) // 512
+                        for counts in (new, old))
+        yield Row(f"instructions of {name} / the old build", ours / theirs,
+                  f"{ours} / {theirs}", most=1.03, is_report=True)
+
+
 def text(name, target, *files):
     sections = re.findall(r"(?m)^\.(text|rodata)\S* +(\d+)",
                           run(target.tool("size"), "-A", *files))
@@ -186,5 +204,5 @@ def on_armhf(lab):
 
 def rows(lab):
     for part in (of_a_put, of_a_delivery, system_calls, lone_message,
-                 hot_paths, on_armhf):
+                 hot_paths, against_old_build, on_armhf):
         yield from part(lab)
