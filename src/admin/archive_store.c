@@ -47,12 +47,27 @@ static int find_range(struct db *db, struct range *out)
     return found == 1 ? POSTBAG_OK : found;
 }
 
+struct reader {
+    postbag__each_row row;
+    void *ctx;
+    struct archive_batch *batch;
+};
+
+static int count_row(void *ctx, const struct postbag_row *row)
+{
+    const struct reader *r = ctx;
+
+    r->batch->upto = row->seq;
+    r->batch->rows++;
+    return r->row(r->ctx, row);
+}
+
 static int hand_out(struct db *db, const struct range *r, int64_t most,
     int (*row)(void *ctx, const struct postbag_row *row), void *ctx,
     struct archive_batch *out)
 {
+    struct reader reader = {row, ctx, out};
     struct stmt s;
-    int result = POSTBAG_OK;
     int err = SQL_SELECT(db, &s,
         "SELECT seq FROM outbox o WHERE seq > ?2 AND seq <= ?3"
         " AND (dest IS NULL OR dest = ?1)"
@@ -60,15 +75,10 @@ static int hand_out(struct db *db, const struct range *r, int64_t most,
         SQL_TEXT(r->dest), SQL_INT(r->archived), SQL_INT(r->settled),
         SQL_INT(most));
 
-    for (; err == 1; err = postbag__row(&s)) {
-        out->upto = postbag__col_i64(&s, 0);
-        result = postbag__show_row(db, r->dest, out->upto, NULL, row, ctx);
-        out->rows++;
-        if (result != POSTBAG_OK)
-            break;
-    }
+    if (err == 1)
+        err = postbag__show_rows(db, r->dest, &s, count_row, &reader);
     postbag__finish(&s);
-    return err < 0 ? err : result;
+    return err;
 }
 
 int postbag__archive_next(struct db *db, const char *dest, int64_t most,

@@ -364,23 +364,21 @@ static int select_message(struct list *l, struct stmt *s, int64_t seq)
         SQL_TEXT(l->filter->dest), SQL_INT(seq));
 }
 
-int postbag__show_row(struct db *db, const char *dest, int64_t seq,
-    const struct postbag_id *id, postbag__each_row each, void *ctx)
+static int no_such_message(struct db *db)
 {
-    const struct postbag_row_filter filter = {.dest = dest};
-    struct list l = {.db = db, .filter = &filter};
+    return postbag__fail(
+        &db->fault, POSTBAG_ENOTFOUND, "there is no such message");
+}
+
+/* Calls `each` for the message `seq`.  The unconfirmed seqs must have been read. */
+static int show(struct list *l, int64_t seq, postbag__each_row each, void *ctx)
+{
     struct postbag_row row;
     struct stmt s = {0};
-    int err = read_first_seq(&l);
+    int found = select_message(l, &s, seq);
+    int err = found == 0 ? no_such_message(l->db) : found;
 
-    if (err != POSTBAG_OK)
-        return err;
-    int found = id == NULL ? 1 : seq_of_id(db, dest, id, &seq);
-    if (found == 1 && seq > 0)
-        err = read_unconfirmed(&l, seq - 1, seq);
-    if (found == 1 && err == POSTBAG_OK)
-        found = select_message(&l, &s, seq);
-    if (found == 1 && err == POSTBAG_OK) {
+    if (found == 1) {
         read_row(&s, &row);
         row.payload = postbag__col_bytes(&s, 12, &row.payload_len);
         row.is_text = postbag__col_is_text(&s, 12) != 0;
@@ -391,12 +389,53 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
         row.ttl_ms = postbag__col_i64(&s, 17);
         row.retain = postbag__col_i64(&s, 18) != 0;
         row.reason = postbag__col_text(&s, 19);
-        err = call(&l, &row, each, ctx);
+        err = call(l, &row, each, ctx);
     }
     postbag__finish(&s);
+    return err;
+}
+
+int postbag__show_row(struct db *db, const char *dest, int64_t seq,
+    const struct postbag_id *id, postbag__each_row each, void *ctx)
+{
+    const struct postbag_row_filter filter = {.dest = dest};
+    struct list l = {.db = db, .filter = &filter};
+    int err = read_first_seq(&l);
+
+    if (err != POSTBAG_OK)
+        return err;
+    int found = id == NULL ? 1 : seq_of_id(db, dest, id, &seq);
+    if (found != 1)
+        return found == 0 ? no_such_message(db) : found;
+    if (seq > 0)
+        err = read_unconfirmed(&l, seq - 1, seq);
+    if (err == POSTBAG_OK)
+        err = show(&l, seq, each, ctx);
     postbag__arena_free(&l.unconfirmed);
-    if (found == 0)
-        return postbag__fail(
-            &db->fault, POSTBAG_ENOTFOUND, "there is no such message");
-    return found < 0 ? found : err;
+    return err;
+}
+
+int postbag__show_rows(struct db *db, const char *dest, struct stmt *seqs,
+    postbag__each_row each, void *ctx)
+{
+    /* One search for unconfirmed messages covers this many seqs. */
+    enum { SPAN = 256 };
+    const struct postbag_row_filter filter = {.dest = dest};
+    struct list l = {.db = db, .filter = &filter};
+    int64_t covered = 0;
+    int err;
+
+    do {
+        int64_t seq = postbag__col_i64(seqs, 0);
+
+        err = POSTBAG_OK;
+        if (seq > covered) {
+            covered = lesser(seq, INT64_MAX - SPAN) + SPAN;
+            err = read_unconfirmed(&l, seq - 1, covered);
+        }
+        if (err == POSTBAG_OK)
+            err = show(&l, seq, each, ctx);
+    } while (err == POSTBAG_OK && (err = postbag__row(seqs)) == 1);
+    postbag__arena_free(&l.unconfirmed);
+    return err;
 }

@@ -23,4 +23,9 @@ POSTBAG_CHECK int postbag__show_row(struct db *db, const char *dest,
     int64_t seq, const struct postbag_id *id, postbag__each_row each,
     void *ctx);
 
+/* Like postbag__show_row, but faster for many messages.  `seqs` is on its first row,
+ * and gives ascending seqs of the log.  The destination must exist. */
+POSTBAG_CHECK int postbag__show_rows(struct db *db, const char *dest,
+    struct stmt *seqs, postbag__each_row each, void *ctx);
+
 #endif
