@@ -125,8 +125,6 @@ class Gateway:
         db = f"{self.model}/db"
         config = SETUP.prepare(POSTBAG, url, "gw1", db)
         recommended.age(db, config, period_s, ARCHIVED, payload)
-        sql(self.model, "UPDATE outbox_receipt SET confirmed ="
-            " (SELECT max(seq) FROM outbox) WHERE lane = 0")
         store(self.model, WEEK_S // 60, "done")
         sql(self.model, DEAD_REPLIES)
         recommended.write_config(f"{self.model}/gw.ini", config, db="db",

@@ -265,6 +265,9 @@ class CommandedGateway(Gateway):
             "--ttl", "1h", "--wait")
         self.readings += 1
 
+    def wait_for_delivery(self):
+        """`send --wait` has seen each reply."""
+
 
 def cases(builds):
     """Yields (build's name, settings, period, mount options)."""
