@@ -84,6 +84,23 @@ static int judge(struct db *db, const struct action *a,
     return refuse(out, "rejected", "another consumer has already answered", 1);
 }
 
+/* Finds the action's oldest claimed command whose due_ms is in a range.  A damaged one is
+ * left to the operator.  The subquery reads only an index, so the costly conditions are
+ * tested only up to the first match. */
+static int find_oldest(struct db *db, const struct action *a, int64_t from_ms,
+    int64_t to_ms, int64_t *arrival)
+{
+    /* clang-format off */
+    return SQL_FIND(db,
+        "SELECT arrival FROM main.inbox NOT INDEXED WHERE arrival IN"
+        " (SELECT arrival FROM main.inbox WHERE consumer = '" ACTION_CONSUMER "'"
+        "  AND due_boot = zeroblob(16) AND due_ms BETWEEN ?2 AND ?3)"
+        " AND " ACTION_IS_CLAIMED " AND " ACTION_IS_NAMED("topic", "?1")
+        " AND " POSTBAG__INBOX_DAMAGE " IS NULL ORDER BY arrival",
+        SQL_TEXT(a->name), SQL_INT(from_ms), SQL_INT(to_ms), SQL_TO(arrival));
+    /* clang-format on */
+}
+
 int postbag__action_next(struct db *db, struct stmt *s, const struct action *a,
     const struct inbox_now *now, struct inbox_row *row,
     struct action_refusal *refusal)
@@ -93,13 +110,10 @@ int postbag__action_next(struct db *db, struct stmt *s, const struct action *a,
     *s = (struct stmt){0};
     if (!a->all->is_registered)
         return ACTION_REGISTER;
-    /* A command that has begun comes first.  A damaged one is left to the operator. */
-    int found = SQL_FIND(db,
-        "SELECT arrival FROM main.inbox WHERE " ACTION_IS_CLAIMED
-        " AND " ACTION_IS_NAMED(
-            "topic", "?1") " AND " POSTBAG__INBOX_DAMAGE
-                           " IS NULL ORDER BY attempts = 0, arrival",
-        SQL_TEXT(a->name), SQL_TO(&arrival));
+    /* A command that has begun comes first. */
+    int found = find_oldest(db, a, INT64_MIN, 0, &arrival);
+    if (found == 0)
+        found = find_oldest(db, a, 1, INT64_MAX, &arrival);
     if (found == 1)
         found = postbag__inbox_claimed(db, s, ACTION_CONSUMER, arrival, row);
     if (found != 1)
