@@ -99,7 +99,8 @@ def minute(seconds):
 # Each address, and a part of its page.
 PAGES = {
     "/": "gw-1", "/?show=away": "gw-1", "/?page=999": "gw-1",
-    "/?q=GW-1234": "gw-123400", "/?q=gw": "gw-1", "/?q=disconnected": "gw-1",
+    "/?q=GW-123400": "gw-123400", "/?q=gw-1234": "gw-123400", "/?q=gw": "gw-1",
+    "/?q=disconnected": "gw-1",
     "/?q=Order-7": "unlock",
     "/?q=nonsense": "Nothing was found",
     f"/?q={message_id(1)}": BUSY, f"/?q={message_id(MESSAGES)}": "data/level",

@@ -23,6 +23,7 @@ from .words import Words, escaped, fold, is_unusual
 NEWEST_ROWS = 20_000
 STEP_GATEWAYS = 2000
 MOST = 50
+FEW_NAMES = 11
 MAY_BE_ENCODED = """name COLLATE "C" ~ '[^A-Za-z0-9._-]'"""
 # The sources of status_view.GATEWAYS, each with its column for the name.
 NAMES = ("name FROM postbag_gateway WHERE",
@@ -43,7 +44,7 @@ PROBE = f"""SELECT name FROM postbag_gateway WHERE number IN (
 
 class Names(NamedTuple):
     """The gateways whose name matches."""
-    has_match: bool
+    found: int  # counts at most to FEW_NAMES for each source
     condition: str  # for a column `gateway`
     values: Row
     exact: str | None
@@ -57,7 +58,7 @@ class Key(NamedTuple):
 
 
 def names(db: Database, words: Words, is_thorough: bool) -> Names:
-    """Unless `is_thorough`, `has_match` covers only registered gateways."""
+    """Unless `is_thorough`, it counts only registered gateways."""
     unusual: list[str] = []
     shortest: list[str] = []
     for each in NAMES if is_thorough else NAMES[:1]:
@@ -67,11 +68,11 @@ def names(db: Database, words: Words, is_thorough: bool) -> Names:
             if isinstance(name, str) and words.match(name)]
         condition, values = words.in_ascii(column)
         shortest += [name for name, in db.run(
-            f"SELECT {each} {condition} ORDER BY length({column}) LIMIT 1",
-            *values)]
+            f"SELECT {each} {condition} ORDER BY length({column})"
+            f" LIMIT {FEW_NAMES}", *values)]
     condition, values = words.in_ascii("gateway")
     return Names(
-        bool(shortest or unusual),
+        len(shortest + unusual),
         f"({condition} OR gateway {{among}})" if unusual else condition,
         (*values, json_array(unusual)) if unusual else values,
         next((name for name in shortest + unusual

@@ -3,7 +3,7 @@
 import re
 
 from .. import remedies
-from ..db.database import Database, Row
+from ..db.database import Database
 from ..store import command_facts, listing, lookup, overview
 from ..store.words import Words
 from . import frame, gateway_list, lists, problems
@@ -68,7 +68,7 @@ def render(db: Database, query: Query, show: str) -> Response:
 
 
 def _gateways(db: Database, words: Words, now: frame.Situation,
-              is_complete: bool) -> tuple[tuple[str, Row] | None, str | None]:
+              is_complete: bool) -> tuple[overview.Search | None, str | None]:
     """A condition for the gateways whose name, state or problem matches, and
     the one of this very name. Judging the fleet is slow, so the condition is
     None if nothing can match."""
@@ -76,15 +76,16 @@ def _gateways(db: Database, words: Words, now: frame.Situation,
         return None, None
     conditions = _problems(words, now)
     names = lookup.names(db, words, is_complete)
-    if not (conditions or names.has_match or lookup.is_uuid(words.folded)):
+    if not (conditions or names.found or lookup.is_uuid(words.folded)):
         names = names if is_complete else lookup.names(db, words, True)
         if CODE_NAME.fullmatch(words.folded) and lookup.is_reported(
                 db, words.folded):  # by a later release
             conditions.append(overview.HAS_PROBLEM.format(words.folded))
-    if not conditions and not names.has_match:
+    if not conditions and not names.found:
         return None, None
-    return (" OR ".join([names.condition, *conditions]),
-            names.values), names.exact
+    return overview.Search(
+        " OR ".join([names.condition, *conditions]), names.values,
+        not conditions and names.found < lookup.FEW_NAMES), names.exact
 
 
 def _problems(words: Words, now: frame.Situation) -> list[str]:
