@@ -11,9 +11,9 @@ static int64_t confirmed(struct bench *b)
         b->w.t.app, "SELECT confirmed FROM outbox_receipt WHERE lane = 0");
 }
 
-/* Sends two messages.  receipt_s delays the question about the second, and its answer
- * has just arrived on return. */
-static struct relay *confirm_late(struct bench *b)
+/* Sends two messages.  receipt_s delays the question about the second, whose answer
+ * comes within 3 s after the return. */
+static struct relay *ask_late(struct bench *b)
 {
     b->r.options.receipt_s = 60;
     b->r.options.ack_delay_ms = 10000;
@@ -25,6 +25,15 @@ static struct relay *confirm_late(struct bench *b)
     relay_put(r, "t", 1);
     serve_s(r, 40);
     assert_int_equal(consumer.answers, answers);
+    return r;
+}
+
+/* Like ask_late, but the answer has just arrived on return. */
+static struct relay *confirm_late(struct bench *b)
+{
+    struct relay *r = ask_late(b);
+    int answers = consumer.answers;
+
     serve_s(r, 3);
     assert_int_equal(consumer.answers, answers + 1);
     return r;
@@ -59,6 +68,20 @@ CASE(test_delayed_answer_is_saved_at_once_for_a_drain)
 
     r->e.is_awaited = 1;
     relay_run_ms(r, 1);
+    assert_int_equal(confirmed(b), 2);
+}
+
+CASE(test_delayed_answer_is_not_kept_from_a_standby_that_drains)
+{
+    static struct relay standby;
+    struct relay *r = ask_late(b);
+
+    relay_init(&standby, &b->w);
+    relay_open(&standby);
+    standby.e.is_awaited = 1;
+    relay_step(&standby);
+    relay_close(&standby);
+    serve_s(r, 3 + 10); /* the answer, and ack_delay_ms */
     assert_int_equal(confirmed(b), 2);
 }
 
