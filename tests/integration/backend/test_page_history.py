@@ -277,7 +277,7 @@ class Lists:
                               self.text(f"/messages?gateway=a&{query}"))
         scene.store(self.db, health(pending=0, held=0, dead=0, dropped=0))
         self.assertEqual(verdicts(),
-                         ["possible", "no sign", "ruled out", "no sign"])
+                         ["possible", "no sign", "no sign", "no sign"])
         scene.store(self.db, message(1), message(2))
         self.assertEqual(verdicts()[2:5], ["no sign", "possible", "ruled out"])
         self.assertEqual(verdicts("from=2999-01-01")[2:],
@@ -290,6 +290,13 @@ class Lists:
         self.assertIn("does not mean that none has arrived",
                       self.text("/messages?gateway=a&text=none"))
 
+    def test_a_forgotten_gateway_s_messages_may_have_been_taken(self):
+        scene.store(self.db, message(1), handler=lambda *_: None)
+        self.sql("DELETE FROM postbag_gateway")  # as `forget` does
+        scene.receive(self.db, health())
+        for path in "/messages?gateway=a", "/message?gateway=a&id=old":
+            self.assertNotIn("pruning ruled out", self.text(path))
+
     def test_a_slow_query_is_cut_off_and_the_next_one_works(self):
         def endless(db, _query):
             with db.transaction(write=False), db.attempt():
@@ -298,6 +305,32 @@ class Lists:
                 mock.patch.dict(site.PAGES, {"/": endless}), self.assertLogs():
             self.assertIn("cut off after 0.2 s", self.get("/", 503))
         self.get("/")
+
+    def test_many_short_queries_are_cut_off_too(self):
+        def many(db, _query):
+            end = time.monotonic() + 3
+            with db.transaction(write=False):
+                while time.monotonic() < end:
+                    db.run(f"SELECT {time.monotonic()}")
+            return site.Response("")
+        with mock.patch.object(site, "LIMIT_S", 0.2), \
+                mock.patch.dict(site.PAGES, {"/": many}), self.assertLogs():
+            self.assertIn("cut off after 0.2 s", self.get("/", 503))
+
+    def test_a_slow_page_does_not_hold_up_the_metrics(self):
+        def slow(_db, _query):
+            return site.Response(self.get("/metrics"))
+        with mock.patch.dict(site.PAGES, {"/": slow}):
+            self.assertIn("database_up 1\n", self.get("/"))
+
+    def test_each_listed_message_leads_to_its_record(self):
+        scene.store(self.db, message(1, id=" x "), message(2, source=""),
+                    message(3))
+        links = re.findall(r'href="\.(/message\?[^"]*)"',
+                           self.get("/messages?gateway=a"))
+        self.assertEqual(len(links), 3)
+        for link in links:
+            self.assertIn("It is stored", self.text(html.unescape(link)))
 
     def test_a_final_slash_and_a_wrong_folder_keep_the_styles(self):
         scene.receive(self.db, health())

@@ -146,7 +146,7 @@ def gateway_message(db: Database, gateway: str, typed: str,
     """Finds the source and the spelling of a message that this gateway has
     sent, if the server remembers its id."""
     sources = [source] if source is not None else [
-        *messages.default_sources(gateway),
+        *messages.default_sources(gateway), "",
         *(last["source"] for last in messages.newest(db, gateway, 1))]
     scopes = list(map(ids.scope, _consumers(db, True)))
     return next(iter(_known(db, [

@@ -20,8 +20,8 @@ def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
     last_ms = row and row["message_ms"]
     taken: list[Cause]
     if row and last_ms is None:
-        taken = [(TAKEN, RULED_OUT, "The server has had no message from this"
-                  " gateway since it has known it.")]
+        taken = [(TAKEN, NO_SIGN, "The server has had no message from this"
+                  " gateway, unless it has been removed or replaced since.")]
     elif last_ms and last_ms < from_ms:
         taken = [(TAKEN, RULED_OUT, join(
             "Nothing has arrived from this gateway since ",
@@ -37,9 +37,8 @@ def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
 
 def of_id(db: Database, row: Record | None) -> Html:
     """Inside a transaction, explains an id that the server does not know."""
-    is_mute = row and row["message_ms"] is None
     return _section("Where it can be", db, row, [
-        (TAKEN, RULED_OUT if is_mute else "only if old", prose(
+        (TAKEN, "only if old", prose(
             "The server would still know its id. It forgets ids after"
             " `--keep-days`, by default 90 days.")),
         ("Known under another id", POSSIBLE, prose(

@@ -29,7 +29,8 @@ PLACES = ("State:state", "Consumer", "Meaning:wide", "Error:wide")
 def render(db: Database, query: Query) -> Response:
     """The page for the query's `gateway` and `id`, and any `source`. The
     search for its stored row begins below the number `before`."""
-    gateway, typed = query.get("gateway", ""), query.get("id", "").strip()
+    gateway, typed = query.get("gateway", ""), query.get("id", "")
+    typed = typed if "source" in query else typed.strip()  # as in our links
     if not typed:
         raise frame.BadAddress("The address lacks the message's id.")
     now = frame.read(db)

@@ -45,12 +45,12 @@ class Reader:
         """Raises TooSlow if the statements exceed this limit."""
         if not self._turn.acquire(timeout=WAIT_S):
             raise Unavailable("other requests still wait for the database")
-        end = self._db.deadline = limit_s and time.monotonic() + limit_s
+        self._db.deadline = limit_s and time.monotonic() + limit_s
         try:
             with contextlib.closing(self._db):
                 yield self._db
         except Unavailable as error:
-            if end and time.monotonic() >= end:
+            if self._db.is_late():
                 raise TooSlow(f"cut off after {limit_s:g} s") from error
             raise
         finally:
@@ -63,6 +63,7 @@ class WorkerSite:
     def __init__(self, db: Database, limit: int, consumer: str,
                  counters: Counters, is_ready: Callable[[], bool]) -> None:
         self._reading, self._limit = Reader(db), limit
+        self._scraping = Reader(db)  # A slow page must not raise an alert.
         self._consumer, self._counters = consumer, counters
         self._is_ready = is_ready
         self._reused = "", 0.0
@@ -123,7 +124,7 @@ class WorkerSite:
 
     def _database_metrics(self) -> str:
         if time.monotonic() >= self._reused[1]:
-            with self._reading() as db:
+            with self._scraping() as db:
                 began = time.monotonic()
                 text = metrics.of_database(db, self._limit, with_healthy=False)
             self._reused = text, began + min(
