@@ -108,6 +108,15 @@ class Claims:
             self.assertIn("Start its relay", self.text(path))
             self.assertNotIn("power", self.text(path))
 
+    def test_no_backlog_outranks_a_worse_state(self):
+        scene.receive(
+            self.db, health(pending=2**63 - 1), health(gateway="b", pending=9),
+            *(health(gateway=name, pending=pending,
+                     problems={problem: "WARNING"})
+              for name, pending, problem in (("c", 2**63 - 1, "age"),
+                                             ("d", 0, "refused"))))
+        self.assertEqual(self.names("/"), ["d", "c", "a", "b"])
+
     def test_a_mistyped_name_comes_last_and_needs_no_power(self):
         scene.receive(self.db, health(problems={"age": "WARNING"}))
         self.sql("INSERT INTO postbag_command(gateway, name)"
@@ -190,6 +199,7 @@ class Search:
                     message(2, id=ID, gateway="z", source="/gateways/z"))
         scene.store(self.db, *map(message, range(3, 9)))
         self.assertIn("Message from z", self.search(ID))
+        self.assertIn("another source", self.search(ID[:-1] + "f"))
         further = self.follow("/?q=old", "Search everything")
         self.assertIn("It has arrived", self.text(further))
 

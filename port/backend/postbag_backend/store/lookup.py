@@ -212,15 +212,15 @@ def _probe(db: Database, id_: str, ending: str, most: int) -> list[Key]:
                 most)]:
             return found
         rest = MAY_BE_ENCODED
-    found, last = [], 0
-    while most > 0 and not found and (rows := db.run(
-            f"SELECT number, name FROM postbag_gateway WHERE {rest}"
-            f" AND number > ? ORDER BY number LIMIT {STEP_GATEWAYS}", last)):
-        found = _known(db, [
-            (Key(name, source, id_), ending) for _, name in rows
-            for source in messages.default_sources(str(name))])
-        last, most = rows[-1][0], most - len(rows)
-    return found[:MOST]
+    rows = db.run(f"SELECT name FROM postbag_gateway WHERE {rest} LIMIT ?",
+                  most)
+    for start in range(0, len(rows), STEP_GATEWAYS):
+        if found := _known(db, [
+                (Key(name, source, id_), ending)
+                for name, in rows[start:start + STEP_GATEWAYS]
+                for source in messages.default_sources(str(name))]):
+            return found[:MOST]
+    return []
 
 
 def _known(db: Database, scoped: list[tuple[Key, str]]) -> list[Key]:
