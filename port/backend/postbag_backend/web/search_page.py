@@ -127,9 +127,9 @@ def _messages(keys: list[lookup.Key]) -> Html:
 
 def _nothing(typed: str, is_complete: bool) -> Html:
     further = None if is_complete else tag(
-        "p", "The fleet is large, so an id that is no UUID, or that is"
-        " spelled differently, was sought only among the newest messages and"
-        " commands. ",
+        "p", "The fleet is large, so only the newest messages and commands"
+        " were searched for an id that is no UUID, is spelled differently, or"
+        " has another source or consumer than the usual one. ",
         tag("a", "Search everything", href=url("", q=typed, all=1)), ".")
     return titled("Nothing was found", None, tag(
         "div", tag("p", "No gateway, problem, command or message matches. An"
