@@ -240,6 +240,27 @@ class Long(Case):
         self.wait_probe(503)
         self.wait_metrics("database_up 1", "worker_ready 0")
 
+    def test_gateway_is_not_ok_after_a_crash_of_the_broker_until_heard(self):
+        def wait_badge(text):
+            rig.wait_for(lambda: f">{text}<" in self.get("/gateway?name=a")[1],
+                         text, interval=0.1)
+
+        def report():
+            self.publish(self.mosquitto, "gw/a/health",
+                         '{"state": "online", "interval_s": 900}')
+        self.worker(f"--listen={self.port}", "--alone")
+        self.wait_probe(200)
+        report()
+        wait_badge("OK")
+        self.mosquitto.kill()
+        wait_badge("NOT KNOWN")
+        self.mosquitto.restart()
+        rig.wait_for(lambda: "alarm" not in self.get("/")[1], "no alarm",
+                     interval=0.1)
+        self.assertIn(">NOT KNOWN<", self.get("/gateway?name=a")[1])
+        report()
+        wait_badge("OK")
+
     def test_worker_with_a_wrong_database_name_is_not_ready(self):
         self.worker(f"--listen={self.port}", url=self.server.url("wrong"),
                     until="does not exist")

@@ -120,6 +120,12 @@ class Stories(Server):
             self.receive(reply(name, **members))
             self.assert_says(pattern, name)
 
+    def test_command_that_was_created_too_late_says_so(self):
+        self.sql("INSERT INTO postbag_command(id, gateway, name, expires_ms)"
+                 " VALUES ('x', 'a', 'unlock', 1000000000000)")
+        commands.give_up(self.db, 3600)
+        self.assert_says("deadline had already passed when it was created")
+
     def test_unsent_command_has_not_run_unless_a_restore_can_hide_it(self):
         self.insert("never")
         self.expire()

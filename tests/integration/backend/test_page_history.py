@@ -88,6 +88,29 @@ class Claims:
                                  " the broker.*Start or repair the broker")
                 self.assertNotRegex(text, " OK |online|No present|its power")
 
+    def test_a_gateway_is_not_ok_until_the_present_workers_hear_it(self):
+        scene.store(self.db, health(), message(1),
+                    health(gateway="b", problems={"lease": "WARNING"}))
+        self.sql("UPDATE postbag_gateway SET contact_ms = contact_ms - 9000")
+        self.sql("UPDATE postbag_worker SET started_ms = {now} - 5000")
+        for path in ("/", "/gateway?name=a", "/gateway?name=b",
+                     "/?q=failed+unnoticed", "/?q=not+known"):
+            self.assertRegex(self.text(path), "NOT KNOWN .*failed unnoticed")
+            self.assertNotRegex(self.text(path), " OK |online|No present")
+        self.assertIn("not been heard since", self.text("/messages?gateway=a"))
+        self.assertEqual(self.names("/?q=ok") + self.names("/?q=online"), [])
+        scene.receive(self.db, question())
+        self.assertRegex(self.text("/gateway?name=a"), " OK .* online ")
+        self.assertEqual(self.names("/?q=online"), ["a"])
+        self.assertEqual(self.names("/?q=not+known"), ["b"])
+
+    def test_present_faults_come_before_past_events(self):
+        scene.receive(self.db, health(problems={"lease": "WARNING"}))
+        scene.store(self.db, message(1), handler=fail(KeyError()))
+        self.sql("INSERT INTO postbag_command(gateway, name, sends,"
+                 " first_sent_ms) VALUES ('a', 'update', 1, 1)")
+        self.assertRegex(self.text("/"), "has no reply.* Earlier: ")
+
     def test_a_past_event_is_no_present_fault(self):
         scene.receive(self.db, health(problems={"lease": "WARNING"}))
         self.assertIn("a PAST EVENT Earlier: Its relay crash", self.text("/"))
@@ -210,6 +233,22 @@ class Search:
                                                           ttl_s=30))
         self.assertIn("has caused Command State What happened Created unlock",
                       self.search(ID))
+        for state, tone in (("waiting", "warning"), ("expired", "warning"),
+                            ("unknown", "warning"), ("answered", "ok")):
+            self.sql("UPDATE postbag_command SET state = ?", state)
+            self.assertRegex(self.get(f"/?q={ID}"),
+                             f"(?s)verdict {tone}.*unlock.*Record")
+
+    def test_a_message_that_can_still_be_applied_is_cleared_for_no_refund(
+            self):
+        for number, (error, verdict) in enumerate((
+                (KeyError(), "until an operator"), (RetryLater(), "again"))):
+            scene.store(self.db, message(number, id=f"m{number}"),
+                        handler=fail(error))
+            self.assertRegex(self.search(f"m{number}"),
+                             f"{verdict}.* cannot clear it for a refund")
+        self.assertIn("cannot clear it for a refund",
+                      self.text("/message?gateway=a&id=absent"))
 
 
 class Lists:

@@ -16,7 +16,8 @@ ALL = "gateways"
 TILES = {
     ALL: ("Gateways", "", "Gateways"),
     "critical": ("Critical", "critical", "Critical gateways"),
-    "warning": ("Warning", "warning", "Gateways with a warning"),
+    "warning": ("Warning", "warning",
+                "Gateways with a warning or a past event"),
     "losing": ("Losing messages", "warning",
                "Gateways with lost, dead or refused messages"),
     "away": ("Away", "warning", "Gateways that are away"),

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from .. import alarms
 from ..db.database import Database
 from ..remedies import Alarm
-from ..store import consumers
+from ..store import connections, consumers
 from ..store.overview import Record
 from .layout import error_text
 from .markup import Html, date, join, prose, tag
@@ -28,18 +28,29 @@ class Situation:
     now_ms: int
     workers: list[Record]
     alarms: list[Alarm]
+    # Since when a running worker has been connected to the broker, or 0.
+    listens_since_ms: int
 
     @property
     def is_listening(self) -> bool:
         """Whether the server would notice that a gateway comes or goes."""
         return any(each["state"] == "running" for each in self.workers)
 
+    def may_have_missed(self, gateway: Record) -> bool:
+        """Whether a gateway counts as online only from an earlier connection
+        to the broker. Its last will may have been lost in between."""
+        return bool(gateway["online"]
+                    and (gateway["contact_ms"] or 0) < self.listens_since_ms)
+
 
 def read(db: Database) -> Situation:
     """Call this outside a transaction."""
+    workers = consumers.workers(db)
     with db.transaction(write=False):
-        now_ms = db.now_ms()
-    return Situation(now_ms, consumers.workers(db), alarms.read(db))
+        now_ms, connected = db.now_ms(), connections.read(db)
+    return Situation(now_ms, workers, alarms.read(db), min(
+        (connected.get(each["id"], each["started_ms"])
+         for each in workers if each["state"] == "running"), default=0))
 
 
 def document(now: Situation | None, title: str, *content: object,

@@ -58,11 +58,14 @@ def _gateway(row: Record, now: Situation) -> tuple[object, ...]:
     if row["backlog"] is not None:
         backlog = join(number(row["backlog"]), " ", tag(
             "small", relative_time(row["reported_ms"], now.now_ms)))
+    is_past = {name: problems.find(name, row, now).is_event
+               for name in row["problems"]}
     return (
         gateway_link(row["gateway"]), problems.state(row, now),
-        join(*(tag("div", "Earlier: " * problems.find(name, row, now).is_event,
+        join(tag("div", problems.MISSED) if now.may_have_missed(row) else None,
+             *(tag("div", "Earlier: " * is_past[name],
                    problems.meaning(name, row, now), title=name)
-               for name in dict.fromkeys(row["problems"]))),
+               for name in sorted(is_past, key=is_past.__getitem__))),
         relative_time(row["contact_ms"], now.now_ms) or "never",
         relative_time(row["message_ms"], now.now_ms) or "never", backlog,
         *(number(row[name] or None)

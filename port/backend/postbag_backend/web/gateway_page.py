@@ -52,6 +52,8 @@ def _presence(row: Record, now: frame.Situation) -> Html:
         connection = "never seen"
     elif not now.is_listening:
         connection = "not known, because no worker listens"
+    elif now.may_have_missed(row):
+        connection = problems.NOT_KNOWN
     else:
         connection = "online when last heard" if row["online"] else "away"
     return facts({
@@ -77,10 +79,17 @@ def _problems(row: Record, now: frame.Situation) -> Html:
             problems.remedy(found, row["gateway"])))
     reported = exact_time(row["reported_ms"])
     note = reported and join(" Its last report arrived at ", reported, ".")
+    doubt = join(
+        problems.MISSED, " The server connected at ",
+        exact_time(now.listens_since_ms), ". If the gateway is healthy, its"
+        " next report or message will show that."
+    ) if now.may_have_missed(row) else None
     return join(
         section("Problems", None, PROBLEMS, present,
-                join("No present problem is known.", note) if now.is_listening
-                else "The server cannot tell now whether it has any."),
+                join("No present problem is known.", note)
+                if now.is_listening and not doubt
+                else "The server cannot tell now whether it has any.",
+                lead=doubt and tag("p", doubt, class_="card warning lead")),
         section("Past events", None, ("Event:wide", *PROBLEMS[1:]), past, "")
         if past else None)
 

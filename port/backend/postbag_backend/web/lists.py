@@ -35,7 +35,8 @@ def lag(gateway: Record | None, now: Situation) -> Html | None:
         return None
     pending = reported_count(gateway, "pending")
     heard = exact_time(gateway["contact_ms"])
-    is_cut_off = not (gateway["online"] and now.is_listening)
+    is_cut_off = (not (gateway["online"] and now.is_listening)
+                  or now.may_have_missed(gateway))
     return tag(
         "p", "Newer messages may still wait on the gateway. ",
         join("It has not been heard since ", heard, ". ")

@@ -24,6 +24,14 @@ STATES = {
     "waiting": ("warning", "It waits to be pushed to the application."),
     "missing": ("warning", "This consumer has no record of it.")}
 PLACES = ("State:state", "Consumer", "Meaning:wide", "Error:wide")
+DOUBTFUL = ("The gateway could not vouch for its clock. The arrival is by the"
+            " server's clock.")
+# What follows "It has arrived on the server" while a message is not applied.
+PENDING = {
+    "dead": ", but could not be applied. It waits until an operator retries"
+    " it.",
+    "postponed": ", but is not applied yet. The application gets it again.",
+    "waiting": ", but the application has not got it yet."}
 
 
 def render(db: Database, query: Query) -> Response:
@@ -50,18 +58,11 @@ def render(db: Database, query: Query) -> Response:
             return _unknown(db, now, gateway, typed)
         rows = [row for each in places if (row := history.message(db, each))]
         caused = _caused(db, key)
-    pending = [each["state"] for each in places
-               if each["state"] in ("dead", "postponed", "waiting")]
+    pending = [state for state in PENDING
+               if any(each["state"] == state for each in places)]
     is_open = stored.is_cut and not stored.rows
     return frame.document(
-        now, "Message", _heading(gateway), tag(
-            "p", "It has arrived on the server",
-            ", but the application has not got it yet." if pending else ".",
-            class_=f"card verdict {'warning' if pending else 'ok'}"),
-        _record(key, rows[0] if rows else {}, now.now_ms),
-        join(lists.cut_off(stored), links(("Search further", url(
-            "message", **key._asdict(), before=stored.before))))
-        if is_open else None,
+        now, "Message", _heading(gateway), _verdict(pending, caused),
         lists.commands(
             "Commands that it has caused", None,
             command_facts.read(db, caused), now, join(
@@ -70,6 +71,10 @@ def render(db: Database, query: Query) -> Response:
                     "a", "the gateway's commands",
                     href=url("commands", gateway=gateway)), "."))
         if not (rows and rows[0]["command"]) else None,
+        _record(key, rows[0] if rows else {}, now.now_ms),
+        join(lists.cut_off(stored), links(("Search further", url(
+            "message", **key._asdict(), before=stored.before))))
+        if is_open else None,
         section("What became of it", None, PLACES, [
             (badge(each["state"], STATES[each["state"]][0]),
              foreign(each["consumer"]) if len(places) > 1 else None,
@@ -79,6 +84,27 @@ def render(db: Database, query: Query) -> Response:
             "The server has its id. Whether it is also stored is still open."),
         reloads=bool(pending) or any(
             each["state"] in ("waiting", "unknown") for each in caused))
+
+
+def _verdict(pending: list[str], caused: list[Record]) -> Html:
+    """Green would read as "all is well", so it needs the commands too."""
+    if pending:
+        ending, tone = PENDING[pending[0]], "warning"
+    elif any(each["state"] != "answered" for each in caused):
+        ending, tone = (", but a command that it has caused is not confirmed"
+                        " as done."), "warning"
+    else:
+        ending, tone = ".", "ok"
+    return join(
+        tag("p", "It has arrived on the server", ending,
+            class_=f"card verdict {tone}"),
+        _no_refund("The application can still act on it")
+        if pending else None)
+
+
+def _no_refund(cause: str) -> Html:
+    return tag("p", cause, ", for example by sending a command. So the server"
+               " cannot clear it for a refund.", class_="note")
 
 
 def _heading(gateway: str) -> Html:
@@ -92,13 +118,16 @@ def _unknown(db: Database, now: frame.Situation, gateway: str,
         now, "Message", _heading(gateway),
         tag("p", "No record of the id ", foreign(typed, "id"),
             " was found for this gateway.", class_="card verdict warning"),
+        _no_refund("If it arrives later, the application can still act on it"),
         absence.of_id(db, queries.presence(db, gateway)), reloads=True)
 
 
 def _record(key: lookup.Key, row: Record, now_ms: int) -> Html:
     return titled("Record", None, facts({
         "Id": identifier(key.id), "Topic": foreign(row.get("topic")),
-        "Event": lists.event_time(row) if row else None,
+        "Event": join(lists.event_time(row), tag(
+            "div", tag("small", DOUBTFUL)) if row["is_doubtful"] else None)
+        if row else None,
         "Arrival": both_times(row.get("received_ms"), now_ms) or (
             "not recorded" if row else "The id alone does not show its topic"
             " and its times."),

@@ -96,9 +96,15 @@ def _problems(words: Words, now: frame.Situation) -> list[str]:
     conditions = [f"{overview.HAS_PROBLEM.format(each.shown_as or each.name)}"
                   f" AND {SPECIAL.get(each.name, 'true')}"
                   for each in known if _is_meant(words, each)]
-    if words.folded in STATES and (now.is_listening
-                                   or words.folded not in ("ok", "online")):
+    is_heard = f"coalesce(contact_ms, 0) >= {now.listens_since_ms:d}"
+    if words.folded in ("ok", "online"):
+        if now.is_listening:
+            conditions.append(f"{STATES[words.folded]} AND {is_heard}")
+    elif words.folded in STATES:
         conditions.append(STATES[words.folded])
+    if words.folded == problems.NOT_KNOWN or (
+            len(words.folded) >= MIN_LETTERS and words.match(problems.MISSED)):
+        conditions.append(f"online AND NOT {is_heard}")
     return conditions
 
 

@@ -78,11 +78,17 @@ def _denied(facts: Facts) -> Story:
             " got this command, and refuses a late copy.",
             advice=ANEW, refund=REFUND)
     if not row["sends"] and not row["has_reply"]:
+        if not is_expired:
+            cause = "The server could not send it."
+        elif facts.deadline_ms and facts.deadline_ms <= row["created_ms"]:
+            cause = ("Its deadline had already passed when it was created."
+                     " That happens if the message behind it arrives late.")
+        else:
+            cause = ("It expired or was cancelled before the server had sent"
+                     " it.")
         return Story(
             "It has not run: it was never sent.", "critical",
-            "No, and it never will. " + (
-                "It expired or was cancelled before the server had sent it."
-                if is_expired else "The server could not send it."),
+            f"No, and it never will. {cause}",
             advice=ANEW if is_expired else f"Correct the reason below. {ANEW}",
             refund=REFUND)
     return Story(
@@ -98,7 +104,8 @@ def _denied(facts: Facts) -> Story:
         refund=prose(
             "You may refund it if it is an action, a program or a slow part,"
             " on a gateway with the default file from `postbag setup`. The"
-            " server cannot see that, but the firmware's authors know."))
+            " server cannot see that. Ask the firmware's authors once whether"
+            " that holds for commands of this name."))
 
 
 def _unsent(facts: Facts, now: Situation) -> Story:
@@ -122,8 +129,8 @@ def _obstacles(facts: Facts,
     """Each has a summary, what the command waits for, and what to do."""
     found: list[tuple[str, object, object]] = []
     if not now.is_listening:
-        found.append(("It waits for the server.", "A worker on the server, for"
-                      " none listens now.", "Deal with the alarm at the top."))
+        found.append(("It waits for the server.", "A worker on the server."
+                      " None listens now.", "Deal with the alarm at the top."))
     if not facts.gateway or facts.gateway["contact_ms"] is None:
         found.append((
             "It waits for a gateway that the server has never seen.",
@@ -154,7 +161,7 @@ def _sent(facts: Facts, now: Situation) -> Story:
         _, causes, remedies = zip(*obstacles)
         return Story(
             "It was sent, but the gateway cannot be heard now.", "", has_run,
-            _sentences("The gateway's reply, and so for this:", *causes),
+            _sentences("The gateway's reply. That first needs this:", *causes),
             _sentences(*remedies), NOT_YET)
     is_heard = gateway["contact_ms"] > (row["first_sent_ms"] or now.now_ms)
     where = ("The gateway has been in contact since, so the command probably"

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: MIT
+"""Records when the workers connected to the broker. Call these inside a
+transaction."""
+from ..db.database import Database
+
+
+def note(db: Database, worker: str, age_ms: int) -> None:
+    """Stores the age of a worker's connection."""
+    db.run("INSERT INTO postbag_connection VALUES (?, {now} - ?) ON CONFLICT"
+           " (worker) DO UPDATE SET connected_ms = excluded.connected_ms",
+           worker, age_ms)
+
+
+def read(db: Database) -> dict[str, int]:
+    """The time for each worker's id. It lacks those of earlier releases, and
+    all if the role may not read the table."""
+    with db.attempt():
+        return {worker: ms for worker, ms in db.run(
+            "SELECT worker, connected_ms FROM postbag_connection")}
+    return {}
