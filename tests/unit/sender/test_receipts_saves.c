@@ -39,7 +39,7 @@ static struct relay *confirm_late(struct bench *b)
     return r;
 }
 
-CASE(test_delayed_answer_is_saved_with_the_next_commit)
+CASE(test_delayed_answer_is_saved_with_the_next_put)
 {
     struct relay *r = confirm_late(b);
 
@@ -48,6 +48,17 @@ CASE(test_delayed_answer_is_saved_with_the_next_commit)
     relay_put(r, "t", 1);
     relay_run_ms(r, 50);
     assert_int_equal(confirmed(b), 2);
+}
+
+/* The purge makes such transactions while it must keep all rows. */
+CASE(test_transaction_that_writes_nothing_causes_no_save)
+{
+    struct relay *r = confirm_late(b);
+
+    assert_ok(postbag__begin(&r->e.db, DB_NORMAL));
+    assert_ok(postbag__db_end(&r->e.db, POSTBAG_OK));
+    serve_s(r, 30);
+    assert_int_equal(confirmed(b), 1);
 }
 
 CASE(test_delayed_answer_is_saved_within_one_more_receipt_s)
