@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 // Reloads the page, unless that would disturb its reader.
+/* global addEventListener, document, getSelection, location, setInterval */
 "use strict";
 const seconds = document.currentScript.dataset.seconds;
 let isTouched = false;
