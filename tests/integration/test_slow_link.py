@@ -25,7 +25,11 @@ if __name__ == "__main__":
     # one Ethernet packet at a time; the kernel's default of 64 KiB a packet
     # would pass or wait as a whole
     rig.in_own_network(
-        "ip link set lo mtu 1500",
+        "ip link set lo mtu 1500 gso_max_segs 1",
+        # TCP's ACKs wait in this queue too.  Behind many segments, they would
+        # pause for over half the timeout, as on a dead link.
+        "ip route replace local 127.0.0.1 dev lo table local congctl reno"
+        f" cwnd lock 2 initcwnd 2 quickack 1 rto_min {TIMEOUT_MS}ms",
         f"tc qdisc add dev lo root tbf rate {RATE}bit burst 1600"
         " latency 300s")
     rig.main()
