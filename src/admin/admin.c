@@ -9,10 +9,10 @@
 #include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"
-#include "base/live_path.h"
 #include "base/mem.h"
 #include "base/moment.h"
 #include "base/side_file.h"
+#include "base/state_path.h"
 #include "db/guard.h"
 #include "db/write_turn.h"
 #include "disk/disk.h"
@@ -228,7 +228,7 @@ int postbag_admin_destinations(struct postbag_admin *a,
 int postbag_admin_live_path(struct postbag_admin *a, const char *run_dir,
     const char *dest, char *out, size_t size)
 {
-    int err = postbag__live_path(run_dir, postbag__db_path(&a->db),
+    int err = postbag__state_path(run_dir, postbag__db_path(&a->db),
         postbag__admin_dest(dest), out, size);
 
     return err == POSTBAG_OK

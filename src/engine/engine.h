@@ -49,7 +49,7 @@ struct engine {
     struct storage_state storage;
     struct repair repair;
     struct watch watch;
-    struct live live;
+    struct state_file state_file;
     struct losses losses;
 
     struct housekeeper housekeeper;

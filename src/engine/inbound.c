@@ -79,7 +79,8 @@ int64_t postbag__inbound_deadline(const struct inbound *in)
     return earlier(at, postbag__link_deadline(&in->connection->link));
 }
 
-void postbag__inbound_report(const struct inbound *in, struct live_facts *facts)
+void postbag__inbound_report(
+    const struct inbound *in, struct state_facts *facts)
 {
     if (in->receiver != NULL) {
         in->ops->report(in, facts);

@@ -12,8 +12,8 @@
 #define POSTBAG_SRC_INBOUND_H
 
 #include "engine/connection.h"
-#include "engine/live.h"
 #include "engine/redelivery.h"
+#include "engine/state_file.h"
 #include "engine/values.h"
 #include "inbox/actions/actions.h"
 #include "inbox/mark.h"
@@ -40,7 +40,7 @@ struct inbound_ops {
     void (*step)(struct inbound *in, enum link_change change, int64_t now_us);
     void (*flush)(struct inbound *in, int64_t now_us);
     int64_t (*deadline)(const struct inbound *in);
-    void (*report)(const struct inbound *in, struct live_facts *facts);
+    void (*report)(const struct inbound *in, struct state_facts *facts);
     int (*add_run)(struct inbox_run *r, int64_t epoch);
     void (*make_mark)(struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
     int (*is_mark_outdated)(const struct inbox_run *r);
@@ -96,6 +96,6 @@ POSTBAG_CHECK int postbag__inbound_queue_replies(
 int64_t postbag__inbound_deadline(const struct inbound *in);
 /* Updates the metrics about commands, and the inbound fields of *facts. */
 void postbag__inbound_report(
-    const struct inbound *in, struct live_facts *facts);
+    const struct inbound *in, struct state_facts *facts);
 
 #endif

@@ -10,7 +10,7 @@
 #include "engine/connection.h"
 #include "engine/device_name.h"
 #include "engine/health.h"
-#include "engine/live.h"
+#include "engine/state_file.h"
 #include "engine/values.h"
 
 struct outbound {
@@ -56,6 +56,6 @@ int64_t postbag__outbound_deadline(
     const struct outbound *o, int64_t now_us, int is_draining);
 /* Updates the metrics about sending, and the outbound fields of *facts. */
 void postbag__outbound_report(
-    struct outbound *o, int64_t now_us, struct live_facts *facts);
+    struct outbound *o, int64_t now_us, struct state_facts *facts);
 
 #endif

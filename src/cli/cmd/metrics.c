@@ -116,7 +116,7 @@ struct computed {
 
 static struct computed compute(const struct report *r)
 {
-    const struct live *l = &r->live;
+    const struct relay_state *l = &r->state;
     struct computed c = {-1, -1, -1, -1, -1, -1, -1};
 
     if (r->relay != RELAY_UNKNOWN)
@@ -143,7 +143,7 @@ static struct computed compute(const struct report *r)
 }
 
 /* Where a value comes from. */
-enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS, OF_COMPUTED };
+enum source { OF_STATUS, OF_STATS, OF_STATE, OF_RECEIPTS, OF_COMPUTED };
 
 static const struct series {
     /* The metric's name and help text.  Both are NULL in a row of this table that
@@ -159,8 +159,8 @@ static const struct series {
     int per;
 } series[] = {
 #define STATUS(field, per) offsetof(struct report, status.field), OF_STATUS, per
-#define STATS(field) offsetof(struct report, live.stats.field), OF_STATS, 1
-#define LIVE(field, per) offsetof(struct report, live.field), OF_LIVE, per
+#define STATS(field) offsetof(struct report, state.stats.field), OF_STATS, 1
+#define STATE(field, per) offsetof(struct report, state.field), OF_STATE, per
 #define COMPUTED(field) offsetof(struct computed, field), OF_COMPUTED, 1
 #define ALSO NULL, NULL
 #define REASON(word) "reason=\"" #word "\""
@@ -222,15 +222,15 @@ static const struct series {
     {ALSO, REASON(refused), STATS(lost_refused)},
     {ALSO, REASON(timeout), STATS(lost_timeout)},
     {"sent_bytes_total", "Bytes sent to the broker, with TCP/IP headers", NULL,
-        LIVE(bytes_sent, 1)},
+        STATE(bytes_sent, 1)},
     {"received_bytes_total",
         "Bytes received from the broker, with TCP/IP headers", NULL,
-        LIVE(bytes_received, 1)},
+        STATE(bytes_received, 1)},
     {"last_puback_timestamp_seconds", "Time of the last successful PUBACK",
-        NULL, LIVE(last_puback_ms, 1000)},
+        NULL, STATE(last_puback_ms, 1000)},
     {"certificate_end_timestamp_seconds", "Expiry time of the certificate",
-        "whose=\"own\"", LIVE(own_certificate_end_s, 1)},
-    {ALSO, "whose=\"broker\"", LIVE(server_certificate_end_s, 1)},
+        "whose=\"own\"", STATE(own_certificate_end_s, 1)},
+    {ALSO, "whose=\"broker\"", STATE(server_certificate_end_s, 1)},
     {"inbox_accepted_total", "Commands stored", NULL, STATS(accepted)},
     {"inbox_duplicates_total",
         "Commands received again and recognized as duplicates", NULL,
@@ -287,8 +287,8 @@ static int read_value(
         return *value >= 0;
     if (s->source == OF_STATUS || s->source == OF_RECEIPTS)
         return r->has_status;
-    /* OF_STATS and OF_LIVE values come from the relay's state file, so they are
-     * known only if that file is current.  An OF_LIVE value of 0 means unknown
+    /* OF_STATS and OF_STATE values come from the relay's state file, so they are
+     * known only if that file is current.  An OF_STATE value of 0 means unknown
      * too. */
     return report_link_is_known(r) && (s->source == OF_STATS || *value != 0);
 }
@@ -338,7 +338,7 @@ static void put_dests(struct metrics *m)
     }
 #define HISTOGRAM(name, meaning) \
     put_histogram(m, #name "_seconds", meaning, \
-        offsetof(struct report, live.stats.name));
+        offsetof(struct report, state.stats.name));
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
 }
 

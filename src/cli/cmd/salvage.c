@@ -8,7 +8,7 @@
 #include "cmd/cmd.h"
 #include "common/progress.h"
 #include "postbag/admin.h"
-#include "state/live.h"
+#include "state/relay_state.h"
 
 static int table_plain(void *ctx, const char *name, int64_t rows,
     int64_t damaged, int64_t holes, const char *why)
@@ -177,7 +177,7 @@ int cli_salvage(const struct args *args)
         return cli_error(CLI_ERROR, "%s: already exists", args->salvage);
     if (errno != ENOENT)
         return cli_errno(CLI_ERROR, args->salvage);
-    if (live_any_relay(db) == RELAY_RUNS)
+    if (relay_life_of_any(db) == RELAY_RUNS)
         (void)cli_error(CLI_OK,
             "%s: a relay is running: messages that it sends now will be sent "
             "again from %s; stop it and salvage again",

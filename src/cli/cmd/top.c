@@ -109,7 +109,7 @@ static const char *link_of(const struct report *r)
 {
     if (r->relay == RELAY_STOPPED)
         return "no relay";
-    if (r->live.is_known && r->live.stalled[0] != '\0')
+    if (r->state.is_known && r->state.stalled[0] != '\0')
         return "stalled";
     return r->status.paused ? "paused" : report_link_name(r);
 }
@@ -117,7 +117,7 @@ static const char *link_of(const struct report *r)
 static void add_dest(struct rows *rows, const struct report *r)
 {
     const struct postbag_status s = report_shown_status(r);
-    int64_t reported = report_link_is_known(r) ? r->live.stats.in_flight : 0;
+    int64_t reported = report_link_is_known(r) ? r->state.stats.in_flight : 0;
     const char *oldest = s.oldest_ms == 0 ? NULL : AS_SPAN(s.oldest_age_ms);
     const struct cell cells[DEST_COLUMNS] = {
         {.text = r->dest},
@@ -161,13 +161,13 @@ static void put_rates(FILE *to, const struct top *t, int i)
             (double)drained / span_s);
     else
         out_text(to, "%s: put -, drain -", r->dest);
-    if (report_link_is_known(r) && r->live.stats.delivered != 0)
-        put_latency(to, &r->live.stats);
-    if (!r->live.is_known && r->relay != RELAY_STOPPED)
+    if (report_link_is_known(r) && r->state.stats.delivered != 0)
+        put_latency(to, &r->state.stats);
+    if (!r->state.is_known && r->relay != RELAY_STOPPED)
         out_text(to, "; no relay state: see --run-dir");
     (void)fputc('\n', to);
-    if (report_link_is_known(r) && r->live.error[0] != '\0')
-        out_line(to, "  %s", r->live.error);
+    if (report_link_is_known(r) && r->state.error[0] != '\0')
+        out_line(to, "  %s", r->state.error);
     if (s->receipts && s->unconfirmed == 0)
         out_line(to, "  0 unconfirmed");
     else if (s->receipts)

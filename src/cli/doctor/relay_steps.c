@@ -18,7 +18,7 @@ enum { WAIT_MS = 15000, JITTER_MAX_MS = 60000, PAUSE_MS = 50 };
  * - its subscription
  * - the PUBACK of its health message
  * - the answer to a receipt request */
-static int is_undecided(const struct config *c, const struct live *l)
+static int is_undecided(const struct config *c, const struct relay_state *l)
 {
     if (!l->stats.connected)
         return l->error[0] == '\0';
@@ -34,7 +34,7 @@ static int is_undecided(const struct config *c, const struct live *l)
 
 /* Whether the broker seems to have refused a message and then closed the
  * connection.  Some brokers close it after every refusal. */
-static int has_hung_up(const struct live *l)
+static int has_hung_up(const struct relay_state *l)
 {
     enum { SOON_S = 5 };
 
@@ -49,7 +49,7 @@ static int has_hung_up(const struct live *l)
 /* Whether the configuration file changed after the relay connected.  A reload makes
  * the relay reconnect, so an older connection means that the relay has not loaded
  * the change. */
-static int is_file_newer(const struct config *c, const struct live *l)
+static int is_file_newer(const struct config *c, const struct relay_state *l)
 {
     int64_t connected_for_s = when_boot_ms() / 1000 - l->stats.since_s;
     struct stat file;
@@ -62,7 +62,7 @@ static int is_file_newer(const struct config *c, const struct live *l)
 
 /* If the relay is connected, record the results of the steps from the name
  * lookup to the login.  Otherwise record the step that failed. */
-static void set_connection(struct steps *s, const struct live *l)
+static void set_connection(struct steps *s, const struct relay_state *l)
 {
     if (l->stats.connected) {
         steps_set(
@@ -92,7 +92,7 @@ static void set_connection(struct steps *s, const struct live *l)
 }
 
 static void set_publish(
-    struct steps *s, const struct report *r, const struct live *l)
+    struct steps *s, const struct report *r, const struct relay_state *l)
 {
     if (l->refusal[0] != '\0' && (report_has_refused(r) || r->status.dead > 0))
         steps_refuse(
@@ -115,7 +115,7 @@ static void set_publish(
             "refusal");
 }
 
-static void set_subscription(struct steps *s, const struct live *l)
+static void set_subscription(struct steps *s, const struct relay_state *l)
 {
     if (l->stats.filters_refused.count > 0)
         steps_refuse(s, STEP_SUBSCRIBE, "a consumer's filter",
@@ -131,7 +131,7 @@ static void set_subscription(struct steps *s, const struct live *l)
         steps_set(s, STEP_SUBSCRIBE, MARK_OK, "the relay is subscribed");
 }
 
-static void set_receipt(struct steps *s, const struct live *l)
+static void set_receipt(struct steps *s, const struct relay_state *l)
 {
     if (l->unanswered_ms != 0)
         steps_set(s, STEP_RECEIPT, MARK_FAIL,
@@ -150,14 +150,14 @@ static void set_receipt(struct steps *s, const struct live *l)
 void relay_steps(struct steps *s, const struct report *r)
 {
     const struct config *c = s->config;
-    struct live l = r->live;
+    struct relay_state l = r->state;
     int64_t end_ms = when_boot_ms() + WAIT_MS;
 
     if (l.jitter)
         end_ms += lesser(c->engine.start_jitter_ms, JITTER_MAX_MS);
     while (l.is_known && is_undecided(c, &l) && when_boot_ms() < end_ms) {
         (void)poll(NULL, 0, PAUSE_MS);
-        live_read(&l, r->live_path);
+        relay_state_read(&l, r->state_path);
     }
     if (!l.is_known) {
         steps_set(s, STEP_CONNECT, MARK_FAIL,

@@ -18,13 +18,13 @@ const struct problem problems[PROBLEM_COUNT + 1] = {POSTBAG_PROBLEM_MAP(ROW)};
 static const struct postbag_problem *value_of(
     const struct problem *p, const struct report *r)
 {
-    const struct postbag_problem *live =
-        (const void *)((const char *)&r->live.stats + p->offset);
+    const struct postbag_problem *current =
+        (const void *)((const char *)&r->state.stats + p->offset);
     const struct postbag_problem *stored =
         (const void *)((const char *)&r->losses + p->offset);
 
-    return report_link_is_known(r) && live->count >= stored->count ? live
-                                                                   : stored;
+    return report_link_is_known(r) && current->count >= stored->count ? current
+                                                                      : stored;
 }
 
 uint32_t problem_count(const struct problem *p, const struct report *r)
@@ -65,7 +65,7 @@ const char *problem_text(const struct problem *p, const struct report *r,
 
 int64_t problem_unconfirmed_ms(const struct report *r)
 {
-    int64_t asked_ms = r->live.asked_ms;
+    int64_t asked_ms = r->state.asked_ms;
     int64_t now_ms = when_boot_ms();
 
     if (!report_link_is_known(r))

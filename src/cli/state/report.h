@@ -7,7 +7,7 @@
 #include "common/cli.h"
 #include "common/out.h"
 #include "query/finding_rules.h"
-#include "state/live.h"
+#include "state/relay_state.h"
 #include "state/topic_counts.h"
 
 enum { REPORT_LANES = 4 };
@@ -41,7 +41,7 @@ struct report {
     int64_t due_age_ms;
     /* The counts of lost messages that the database has recorded. */
     struct postbag_stats losses;
-    struct live live;
+    struct relay_state state;
     struct reserved reserved;
     /* Filled only by survey_take.  It stays empty for `postbag top`. */
     struct refused_topics refused;
@@ -50,7 +50,7 @@ struct report {
     char local_refusal[200];
     /* The relay runs, but no longer rewrites its state file. */
     int is_hung;
-    char live_path[512];
+    char state_path[512];
     int relay; /* enum relay_life */
 };
 
@@ -70,7 +70,7 @@ struct survey {
     struct report dests[SURVEY_DESTS];
     int count, has_more;
     /* Set if the survey must be taken again because this process has switched to a
-     * relay's boot id (see live_adopt_boot).  `admin` was opened before the switch,
+     * relay's boot id (see adopt_relay_boot).  `admin` was opened before the switch,
      * so it still uses the old id. */
     int has_adopted_boot;
     /* The arrival number, consumer and error of the newest failed command.
@@ -111,7 +111,7 @@ int64_t report_row_attempts(
     const struct report *r, const struct postbag_row *row);
 
 const char *report_run_dir(const struct report *r);
-/* Whether r->live is current: the state file is valid, and the relay is not
+/* Whether r->state is current: the state file is valid, and the relay is not
  * known to have stopped.  A killed relay leaves an outdated file behind. */
 int report_link_is_known(const struct report *r);
 const char *report_link_name(const struct report *r);

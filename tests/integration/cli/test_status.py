@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """What `status` says of a relay's live state, whatever stands in it.
 
-The file is written here as the relay writes it (src/engine/live.c), and the relay's
+The file is written here as the relay writes it (src/engine/state_file.c), and the relay's
 lock is held here, too: so each state can be had at once."""
 import fcntl
 import json

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "base/live_path.h"
+#include "base/state_path.h"
 #include "cases.h"
 
 #include <stddef.h>
@@ -12,7 +12,7 @@ PLAIN_CASE(test_state_file_name_contains_the_hash_of_the_database_path)
     /* The file name has the 64-bit FNV-1a hash of the database path.  The hash of
      * "a" is a published test vector. */
     assert_int_equal(
-        postbag__live_path("/run/postbag", "a", "main", out, sizeof(out)),
+        postbag__state_path("/run/postbag", "a", "main", out, sizeof(out)),
         POSTBAG_OK);
     assert_string_equal(out, "/run/postbag/af63dc4c8601ec8c-main.state");
 }
@@ -22,7 +22,7 @@ PLAIN_CASE(test_unsafe_characters_in_the_destination_name_are_replaced)
     char out[64];
 
     assert_int_equal(
-        postbag__live_path("/r x", "", "../A b\n", out, sizeof(out)),
+        postbag__state_path("/r x", "", "../A b\n", out, sizeof(out)),
         POSTBAG_OK);
     assert_string_equal(out, "/r x/cbf29ce484222325-.._A_b_.state");
 }
@@ -33,9 +33,9 @@ PLAIN_CASE(test_buffer_that_is_too_small_for_the_state_file_path_is_refused)
     const size_t need = sizeof("/r/cbf29ce484222325-main.state");
 
     assert_int_equal(
-        postbag__live_path("/r", "", "main", out, need), POSTBAG_OK);
+        postbag__state_path("/r", "", "main", out, need), POSTBAG_OK);
     assert_int_equal(
-        postbag__live_path("/r", "", "main", out, need - 1), POSTBAG_ETOOBIG);
+        postbag__state_path("/r", "", "main", out, need - 1), POSTBAG_ETOOBIG);
 }
 
 PLAIN_CASE(
@@ -44,7 +44,7 @@ PLAIN_CASE(
     char out[64];
 
     assert_int_equal(
-        postbag__live_path("/r", "", "az`{AZ@[09/:_.-,", out, sizeof(out)),
+        postbag__state_path("/r", "", "az`{AZ@[09/:_.-,", out, sizeof(out)),
         POSTBAG_OK);
     assert_string_equal(out, "/r/cbf29ce484222325-az__AZ__09___.-_.state");
 }

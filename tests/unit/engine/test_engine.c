@@ -150,7 +150,7 @@ CASE(test_shutdown_saves_the_cursor_and_disconnects_cleanly)
 static const char *live_state(const struct relay *r)
 {
     static char text[2000];
-    FILE *f = fopen(r->e.live.path, "r");
+    FILE *f = fopen(r->e.state_file.path, "r");
 
     assert_non_null(f);
     text[fread(text, 1, sizeof(text) - 1, f)] = '\0';

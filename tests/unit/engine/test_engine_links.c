@@ -132,7 +132,7 @@ CASE(test_no_message_is_blamed_if_the_broker_disconnects_for_its_own_state)
 static const char *live_state(const struct relay *r)
 {
     static char text[2000];
-    FILE *f = fopen(r->e.live.path, "r");
+    FILE *f = fopen(r->e.state_file.path, "r");
 
     assert_non_null(f);
     text[fread(text, 1, sizeof(text) - 1, f)] = '\0';

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the contents of the live state file, in which a running relay shows its
  * status, and how often that file is written. */
-#include "engine/live.h"
+#include "engine/state_file.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,8 +15,8 @@
 struct world {
     struct tempdb t; /* Only the temporary folder is used, not the database. */
     struct sim_port sim;
-    struct live live;
-    struct live_facts facts;
+    struct state_file state_file;
+    struct state_facts facts;
     struct log log;
     unsigned warnings;
 };
@@ -41,8 +41,8 @@ static int set_up(void **state)
     w.facts.link = "up";
     w.facts.inbound = "off";
     w.facts.error = "";
-    assert_ok(postbag__live_open(
-        &w.live, &w.sim.port, w.t.folder, "/data/gw.db", "main"));
+    assert_ok(postbag__state_file_open(
+        &w.state_file, &w.sim.port, w.t.folder, "/data/gw.db", "main"));
     *state = &w;
     return 0;
 }
@@ -57,7 +57,8 @@ static int tear_down(void **state)
 
 static void step(struct world *w)
 {
-    postbag__live_step(&w->live, &w->log, w->sim.mono_us, &w->facts);
+    postbag__state_file_step(
+        &w->state_file, &w->log, w->sim.mono_us, &w->facts);
 }
 
 static unsigned writes(const struct world *w)
@@ -68,7 +69,7 @@ static unsigned writes(const struct world *w)
 static const char *content(const struct world *w)
 {
     static char text[4000];
-    FILE *f = fopen(w->live.path, "r");
+    FILE *f = fopen(w->state_file.path, "r");
     size_t len;
 
     assert_non_null(f);
@@ -82,7 +83,7 @@ static const char *content(const struct world *w)
 
 CASE(test_live_state_file_contains_every_field)
 {
-    w->facts = (struct live_facts){
+    w->facts = (struct state_facts){
         .is_owner = 1,
         .link = "down",
         .inbound = "connecting",
@@ -137,7 +138,7 @@ CASE(test_largest_values_fit_in_the_state_file)
 
     memset(error, 'e', sizeof(error) - 1);
     error[sizeof(error) - 1] = '\0';
-    w->facts = (struct live_facts){
+    w->facts = (struct state_facts){
         .link = "connecting",
         .inbound = "connecting",
         .error = error,
@@ -160,7 +161,7 @@ CASE(test_largest_values_fit_in_the_state_file)
     };
     memset(&w->facts.stats, 0xff, sizeof(w->facts.stats));
     w->facts.stats.command_sent_to_done.buckets[POSTBAG_BUCKETS - 1]--;
-    w->live.rate_milli = INT64_MIN;
+    w->state_file.rate_milli = INT64_MIN;
     step(w);
     assert_has(content(w), " 4294967294\n");
     assert_has(content(w), "\nhealth=accepted\n");
@@ -226,7 +227,7 @@ CASE(test_change_is_not_written_until_one_second_after_the_previous_write)
     sim_pass_ms(&w->sim, 300);
     w->facts.link = "down";
     step(w);
-    deadline = postbag__live_deadline(&w->live, w->sim.mono_us);
+    deadline = postbag__state_file_deadline(&w->state_file, w->sim.mono_us);
     assert_int_equal(deadline, w->sim.mono_us + 700 * 1000);
     sim_pass_ms(&w->sim, 700);
     step(w);
@@ -239,7 +240,8 @@ CASE(test_no_wake_up_is_planned_when_the_state_file_is_up_to_date)
     sim_pass_ms(&w->sim, 1000);
     step(w);
     assert_int_equal(
-        postbag__live_deadline(&w->live, w->sim.mono_us), INT64_MAX);
+        postbag__state_file_deadline(&w->state_file, w->sim.mono_us),
+        INT64_MAX);
 }
 
 /* ---- write errors ---- */
@@ -261,7 +263,8 @@ CASE(test_failed_write_is_retried_after_a_minute)
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     step(w);
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_OK;
-    assert_int_equal(postbag__live_deadline(&w->live, w->sim.mono_us),
+    assert_int_equal(
+        postbag__state_file_deadline(&w->state_file, w->sim.mono_us),
         w->sim.mono_us + 60 * 1000 * 1000);
     sim_pass_ms(&w->sim, 60000);
     step(w);
@@ -273,30 +276,31 @@ CASE(test_failed_write_is_retried_after_a_minute)
 
 CASE(test_no_state_file_is_written_if_run_dir_is_none)
 {
-    assert_ok(postbag__live_open(
-        &w->live, &w->sim.port, "none", "/data/gw.db", "main"));
+    assert_ok(postbag__state_file_open(
+        &w->state_file, &w->sim.port, "none", "/data/gw.db", "main"));
     step(w);
     assert_int_equal(writes(w), 0);
     assert_int_equal(
-        postbag__live_deadline(&w->live, w->sim.mono_us), INT64_MAX);
+        postbag__state_file_deadline(&w->state_file, w->sim.mono_us),
+        INT64_MAX);
 }
 
 CASE(test_run_dir_that_is_too_long_is_refused)
 {
-    char run_dir[sizeof(w->live.path)];
+    char run_dir[sizeof(w->state_file.path)];
 
     memset(run_dir, 'd', sizeof(run_dir) - 1);
     run_dir[sizeof(run_dir) - 1] = '\0';
-    assert_int_equal(
-        postbag__live_open(&w->live, &w->sim.port, run_dir, "/gw.db", "main"),
+    assert_int_equal(postbag__state_file_open(&w->state_file, &w->sim.port,
+                         run_dir, "/gw.db", "main"),
         POSTBAG_ETOOBIG);
 }
 
 CASE(test_opening_the_state_file_fails_if_the_boot_id_cannot_be_read)
 {
     w->sim.fails[SIM_BOOT_ID] = POSTBAG_EIO;
-    assert_int_equal(postbag__live_open(
-                         &w->live, &w->sim.port, w->t.folder, "/gw.db", "main"),
+    assert_int_equal(postbag__state_file_open(&w->state_file, &w->sim.port,
+                         w->t.folder, "/gw.db", "main"),
         POSTBAG_EIO);
 }
 

@@ -65,12 +65,13 @@ CASE(test_standby_does_not_write_the_live_state_file)
 
     relay_put(&p->owner, "t", 3);
     relay_run_ms(&p->owner, 3000);
-    read_file(p->owner.e.live.path, before, sizeof(before));
+    read_file(p->owner.e.state_file.path, before, sizeof(before));
     assert_has(before, "role=owner\n");
-    assert_string_equal(p->standby.e.live.path, p->owner.e.live.path);
+    assert_string_equal(
+        p->standby.e.state_file.path, p->owner.e.state_file.path);
     relay_run_ms(&p->standby, 5000);
     assert_int_equal(p->standby.e.lease.is_owner, 0);
-    read_file(p->owner.e.live.path, after, sizeof(after));
+    read_file(p->owner.e.state_file.path, after, sizeof(after));
     assert_string_equal(after, before);
 }
 

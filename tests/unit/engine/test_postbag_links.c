@@ -5,7 +5,7 @@
 #include "postbag/postbag.h"
 #include "postbag/stats.h"
 
-#include "base/live_path.h"
+#include "base/state_path.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
@@ -74,8 +74,8 @@ static const char *live_state(const struct engine_fixture *d)
     char path[300];
     FILE *f;
 
-    assert_ok(
-        postbag__live_path(d->t.folder, d->t.path, "main", path, sizeof(path)));
+    assert_ok(postbag__state_path(
+        d->t.folder, d->t.path, "main", path, sizeof(path)));
     f = fopen(path, "r");
     assert_non_null(f);
     text[fread(text, 1, sizeof(text) - 1, f)] = '\0';

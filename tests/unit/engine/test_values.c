@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests postbag_publish_live: its results, and how values share the link with stored
  * messages. */
-#include "base/live_path.h"
-#include "live_values.h"
+#include "base/state_path.h"
+#include "state_file_keys.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 
@@ -278,8 +278,8 @@ static void read_state(const struct engine_fixture *d, char *text, size_t size)
 {
     char name[300];
 
-    assert_ok(
-        postbag__live_path(d->t.folder, d->t.path, "main", name, sizeof(name)));
+    assert_ok(postbag__state_path(
+        d->t.folder, d->t.path, "main", name, sizeof(name)));
     FILE *f = fopen(name, "r");
     assert_non_null(f);
     text[fread(text, 1, size - 1, f)] = '\0';

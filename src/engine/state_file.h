@@ -2,7 +2,7 @@
 /*
  * Writes the relay's state file, with the facts that the relay knows and the
  * database does not.  It is a small file of key=value lines, normally on a RAM
- * disk.  base/live_path.h builds its path.
+ * disk.  base/state_path.h builds its path.
  *
  * The file is written at most once a second, and only if something has changed.  If
  * it is in RAM, where writes cause no wear, it is also rewritten regularly as a
@@ -13,28 +13,28 @@
  * A reader may trust the file only if its key `boot` names the current boot, and
  * the relay's lock file is still locked.
  *
- * live_values.h and stats.h list the values.  A histogram is written as its sum in
+ * state_file_keys.h and stats.h list the values.  A histogram is written as its sum in
  * milliseconds, followed by its buckets.  A problem counter is written as its
  * count, followed by the time when it last occurred (last_s).
  */
-#ifndef POSTBAG_SRC_LIVE_H
-#define POSTBAG_SRC_LIVE_H
+#ifndef POSTBAG_SRC_STATE_FILE_H
+#define POSTBAG_SRC_STATE_FILE_H
 
 #include <stdatomic.h>
 
 #include "base/log.h"
-#include "engine/live_values.h"
+#include "engine/state_file_keys.h"
 #include "postbag/port.h"
 #include "postbag/stats.h"
 
 /* The values for the relay's state file, which the engine fills in for each step.
  * A NULL text is written as "". */
-struct live_facts {
-#define LIVE_FACT_NUMBER(name) int64_t name;
-#define LIVE_FACT_FLAG(name) int is_##name;
-#define LIVE_FACT_TEXT(name, size) const char *name;
-    LIVE_FIRST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
-    LIVE_LAST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
+struct state_facts {
+#define STATE_FACT_NUMBER(name) int64_t name;
+#define STATE_FACT_FLAG(name) int is_##name;
+#define STATE_FACT_TEXT(name, size) const char *name;
+    STATE_FIRST_KEYS(STATE_FACT_NUMBER, STATE_FACT_FLAG, STATE_FACT_TEXT)
+    STATE_LAST_KEYS(STATE_FACT_NUMBER, STATE_FACT_FLAG, STATE_FACT_TEXT)
     int is_owner;
     /* These two counters are written with the other values, but a change in them
      * alone causes no write. */
@@ -42,16 +42,18 @@ struct live_facts {
     struct postbag_stats stats;
 };
 
-/* LIVE_BYTES is large enough for the longest possible content of the state file. */
-#define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
+/* STATE_FILE_BYTES is large enough for the longest possible content of the state file. */
+#define STATE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 3712 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum {
+    STATE_FILE_BYTES = 3712 + sizeof(POSTBAG_PROBLEM_MAP(STATE_PROBLEM_LINE))
+};
 
-struct live {
+struct state_file {
     const struct postbag_port *port;
     const char *db_path; /* borrowed */
     char path[640];
-    char last[LIVE_BYTES];
+    char last[STATE_FILE_BYTES];
     char boot[33];
     int64_t next_us; /* earliest time for the next write */
     /* The number of delivered messages when the current measurement of the delivery
@@ -62,7 +64,7 @@ struct live {
     int is_off;
     struct postbag_problem dropped; /* live_dropped, as it stands in the file */
     /* The longest time between two engine steps.  Set this field after
-     * postbag__live_open.
+     * postbag__state_file_open.
      *
      * The relay rewrites the state file regularly, as a heartbeat.  It can do so
      * only in a step, so a heartbeat may be late.  To allow for that, this field
@@ -72,7 +74,7 @@ struct live {
 
     /* The state of one write.  The writer thread owns these fields while
        is_writing is set. */
-    char file[LIVE_BYTES + 160];
+    char file[STATE_FILE_BYTES + 160];
     int has_file, has_heartbeat;
     struct postbag_fault fault; /* the last write's error, until it is logged */
     atomic_int is_writing, must_end;
@@ -83,24 +85,25 @@ struct live {
 
 /* Prepares the writing of the relay's state file.  If run_dir is "none", no file is
  * written.  Returns POSTBAG_ETOOBIG if the file's path is too long. */
-POSTBAG_CHECK int postbag__live_open(struct live *l,
+POSTBAG_CHECK int postbag__state_file_open(struct state_file *l,
     const struct postbag_port *port, const char *run_dir, const char *db_path,
     const char *dest);
 /* Start and stop the writer thread, if the port has threads.  Stopping waits
  * for a write that is in progress. */
-void postbag__live_start(struct live *l);
-void postbag__live_stop(struct live *l);
+void postbag__state_file_start(struct state_file *l);
+void postbag__state_file_stop(struct state_file *l);
 /* Writes the state file if a write is due and the facts have changed.  It also
  * measures the delivery rate, and stores it in facts->rate_delivered_milli.
  *
  * An error, such as a read-only /run, must not stop the relay.  So it is only
  * logged, and the next write is tried a minute later. */
-void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
-    struct live_facts *facts);
-/* Lets the next postbag__live_step write the file without the usual pause. */
-void postbag__live_hurry(struct live *l);
+void postbag__state_file_step(struct state_file *l, const struct log *log,
+    int64_t now_us, struct state_facts *facts);
+/* Lets the next postbag__state_file_step write the file without the usual pause. */
+void postbag__state_file_hurry(struct state_file *l);
 /* Returns when the pause between writes ends, or INT64_MAX if no pause is
  * running. */
-int64_t postbag__live_deadline(const struct live *l, int64_t now_us);
+int64_t postbag__state_file_deadline(
+    const struct state_file *l, int64_t now_us);
 
 #endif

@@ -2,7 +2,7 @@
 /* Reads a relay's state file, and tests the relay's lock file.  Only the lock shows
  * whether the relay is running: a killed relay leaves its state file behind, but
  * the kernel releases its lock. */
-#include "state/live.h"
+#include "state/relay_state.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -17,13 +17,13 @@
 #include "common/out.h"
 #include "postbag/linux.h"
 
-/* How a value is stored in struct live. */
+/* How a value is stored in struct relay_state. */
 enum type { INT64, STRING, UINT32, PROBLEM, HISTOGRAM };
 
 /* clang-format off */
-#define NUMBER_ROW(name) {#name, INT64, offsetof(struct live, name), 0},
-#define TEXT_ROW(name, size) {#name, STRING, offsetof(struct live, name), size},
-#define STATS_ROW(name, type) {#name, type, offsetof(struct live, stats.name), 0},
+#define NUMBER_ROW(name) {#name, INT64, offsetof(struct relay_state, name), 0},
+#define TEXT_ROW(name, size) {#name, STRING, offsetof(struct relay_state, name), size},
+#define STATS_ROW(name, type) {#name, type, offsetof(struct relay_state, stats.name), 0},
 #define UINT32_ROW(name, meaning) STATS_ROW(name, UINT32)
 #define HISTOGRAM_ROW(name, meaning) STATS_ROW(name, HISTOGRAM)
 #define PROBLEM_ROW(name, kind, severity, meaning) STATS_ROW(name, PROBLEM)
@@ -34,13 +34,13 @@ static const struct field {
     size_t offset;
     size_t size; /* buffer size, for the type STRING */
 } fields[] = {
-    {"mono_ms", INT64, offsetof(struct live, written_ms), 0},
+    {"mono_ms", INT64, offsetof(struct relay_state, written_ms), 0},
     TEXT_ROW(boot, 33)
-    LIVE_FIRST_VALUES(NUMBER_ROW, NUMBER_ROW, TEXT_ROW)
+    STATE_FIRST_KEYS(NUMBER_ROW, NUMBER_ROW, TEXT_ROW)
     POSTBAG_STATS_MAP(UINT32_ROW)
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM_ROW)
     POSTBAG_PROBLEM_MAP(PROBLEM_ROW)
-    LIVE_LAST_VALUES(NUMBER_ROW, NUMBER_ROW, TEXT_ROW)
+    STATE_LAST_KEYS(NUMBER_ROW, NUMBER_ROW, TEXT_ROW)
     NUMBER_ROW(bytes_sent)
     NUMBER_ROW(bytes_received)
     NUMBER_ROW(heartbeat_ms)
@@ -48,7 +48,7 @@ static const struct field {
 /* clang-format on */
 
 /* Parse the value from one line of the state file into the field `f` of `out`. */
-static void take(struct live *out, const struct field *f, char *value)
+static void take(struct relay_state *out, const struct field *f, char *value)
 {
     void *to = (char *)out + f->offset;
 
@@ -74,7 +74,7 @@ static void take(struct live *out, const struct field *f, char *value)
 
 static struct {
     /* A copy of the Linux port, changed to report a relay's boot id instead of
-     * ours.  Until live_adopt_boot sets up the copy, port.boot_id is NULL and the
+     * ours.  Until adopt_relay_boot sets up the copy, port.boot_id is NULL and the
      * copy is unused. */
     struct postbag_port port;
     uint8_t boot[16];
@@ -87,14 +87,14 @@ static int adopted_boot_id(void *ctx, uint8_t out[16])
     return POSTBAG_OK;
 }
 
-const struct postbag_port *live_port(void)
+const struct postbag_port *relay_boot_port(void)
 {
     return adopted.port.boot_id == NULL ? postbag_linux_port() : &adopted.port;
 }
 
 static int is_this_boot(const char *text)
 {
-    const struct postbag_port *port = live_port();
+    const struct postbag_port *port = relay_boot_port();
     uint8_t boot[16];
     char hex[33];
 
@@ -102,7 +102,7 @@ static int is_this_boot(const char *text)
            strcmp(hex_of(hex, sizeof(hex), boot, sizeof(boot)), text) == 0;
 }
 
-int live_adopt_boot(const char *boot)
+int adopt_relay_boot(const char *boot)
 {
     uint8_t id[sizeof(adopted.boot)];
 
@@ -114,7 +114,7 @@ int live_adopt_boot(const char *boot)
     return 1;
 }
 
-void live_read(struct live *out, const char *path)
+void relay_state_read(struct relay_state *out, const char *path)
 {
     /* O_NONBLOCK keeps open from blocking if the path is a FIFO. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
@@ -122,7 +122,7 @@ void live_read(struct live *out, const char *path)
     char line[512];
     int is_owner = 0;
 
-    *out = (struct live){LIVE_UNKNOWN};
+    *out = (struct relay_state){STATE_UNKNOWN};
     if (fd >= 0 && file == NULL)
         (void)close(fd);
     if (file == NULL)
@@ -144,12 +144,12 @@ void live_read(struct live *out, const char *path)
     out->is_known = is_owner && is_this_boot(out->boot);
 }
 
-int live_find(const char *folder, const char *lease_owner, char *path,
+int relay_state_find(const char *folder, const char *lease_owner, char *path,
     size_t size, char boot[33])
 {
     DIR *all = opendir(folder);
     const struct dirent *entry;
-    struct live live;
+    struct relay_state state;
     int is_found = 0;
 
     if (all == NULL)
@@ -162,12 +162,12 @@ int live_find(const char *folder, const char *lease_owner, char *path,
             (size_t)snprintf(path, size, "%s/%s", folder, entry->d_name) >=
                 size)
             continue;
-        live_read(&live, path);
-        is_found = strcmp(live.lease_owner, lease_owner) == 0;
+        relay_state_read(&state, path);
+        is_found = strcmp(state.lease_owner, lease_owner) == 0;
     }
     (void)closedir(all);
     if (is_found)
-        memcpy(boot, live.boot, sizeof(live.boot));
+        memcpy(boot, state.boot, sizeof(state.boot));
     return is_found;
 }
 
@@ -190,7 +190,7 @@ static int state_of_lock(const char *db, const char *middle, const char *dest)
     return life;
 }
 
-int live_relay(const char *db_path, const char *dest)
+int relay_life_of(const char *db_path, const char *dest)
 {
     char real[PATH_MAX];
     int life;
@@ -201,7 +201,7 @@ int live_relay(const char *db_path, const char *dest)
     return life == RELAY_STOPPED ? state_of_lock(real, "-relay2-", dest) : life;
 }
 
-int live_any_relay(const char *db_path)
+int relay_life_of_any(const char *db_path)
 {
     char real[PATH_MAX];
     char *base;

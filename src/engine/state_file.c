@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements live.h.  Its functions are called on the engine's thread. */
-#include "engine/live.h"
+/* Implements state_file.h.  Its functions are called on the engine's thread. */
+#include "engine/state_file.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -8,16 +8,17 @@
 
 #include "base/abi.h"
 #include "base/hex.h"
-#include "base/live_path.h"
 #include "base/meter.h"
 #include "base/side_file.h"
+#include "base/state_path.h"
 #include "db/handle.h"
 
 enum { EVERY_US = 1000 * 1000, TROUBLE_US = 60 * 1000 * 1000 };
 enum { RATE_US = 10 * 1000 * 1000, HEARTBEAT_US = 10 * 1000 * 1000 };
 
-int postbag__live_open(struct live *l, const struct postbag_port *port,
-    const char *run_dir, const char *db_path, const char *dest)
+int postbag__state_file_open(struct state_file *l,
+    const struct postbag_port *port, const char *run_dir, const char *db_path,
+    const char *dest)
 {
     uint8_t boot[16];
     char full[DB_PATH_BYTES];
@@ -33,10 +34,12 @@ int postbag__live_open(struct live *l, const struct postbag_port *port,
     (void)postbag__hex_encode(l->boot, boot, sizeof(boot));
     /* The file must not move if the firmware changes its directory. */
     run_dir = postbag__absolute_path(run_dir, full);
-    return postbag__live_path(run_dir, db_path, dest, l->path, sizeof(l->path));
+    return postbag__state_path(
+        run_dir, db_path, dest, l->path, sizeof(l->path));
 }
 
-static void measure_rate(struct live *l, int64_t now_us, uint32_t delivered)
+static void measure_rate(
+    struct state_file *l, int64_t now_us, uint32_t delivered)
 {
     int64_t span = now_us - l->rate_us;
 
@@ -50,7 +53,7 @@ static void measure_rate(struct live *l, int64_t now_us, uint32_t delivered)
 }
 
 __attribute__((format(printf, 2, 3))) static void append(
-    struct live *l, const char *format, ...)
+    struct state_file *l, const char *format, ...)
 {
     size_t len = strlen(l->file);
     va_list args;
@@ -61,7 +64,7 @@ __attribute__((format(printf, 2, 3))) static void append(
 }
 
 static void append_histogram(
-    struct live *l, const char *name, const struct postbag_histogram *h)
+    struct state_file *l, const char *name, const struct postbag_histogram *h)
 {
     append(l, "%s=%llu", name, (unsigned long long)h->sum_ms);
     for (int i = 0; i < POSTBAG_BUCKETS; i++)
@@ -74,7 +77,7 @@ static const char *or_empty(const char *text)
     return text == NULL ? "" : text;
 }
 
-/* FORMAT_AND_ARGS turns a list from live_values.h into printf arguments.  The
+/* FORMAT_AND_ARGS turns a list from state_file_keys.h into printf arguments.  The
  * *_FORMAT macros make the format string, and the *_ARG macros make the values. */
 #define NUMBER_FORMAT(name) #name "=%lld\n"
 #define TEXT_FORMAT(name, size) #name "=%s\n"
@@ -87,7 +90,7 @@ static const char *or_empty(const char *text)
 
 /* Formats the facts into l->file.  The text has no timestamp, so it changes only
  * when the facts do.  The writer thread must be idle. */
-static void describe(struct live *l, struct live_facts *f)
+static void describe(struct state_file *l, struct state_facts *f)
 {
 #define KEY(name, meaning) #name "\0"
 #define OFFSET(name, meaning) offsetof(struct postbag_stats, name),
@@ -97,7 +100,7 @@ static void describe(struct live *l, struct live_facts *f)
 
     l->file[0] = '\0';
     append(l, "boot=%s\nrole=%s\n", l->boot, f->is_owner ? "owner" : "standby");
-    append(l, FORMAT_AND_ARGS(LIVE_FIRST_VALUES));
+    append(l, FORMAT_AND_ARGS(STATE_FIRST_KEYS));
     for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
         const uint32_t *number = (void *)((char *)&f->stats + offsets[i]);
 
@@ -115,12 +118,12 @@ static void describe(struct live *l, struct live_facts *f)
             (unsigned long)p->last_s);
         name += strlen(name) + 1;
     }
-    append(l, FORMAT_AND_ARGS(LIVE_LAST_VALUES));
+    append(l, FORMAT_AND_ARGS(STATE_LAST_KEYS));
 }
 
 /* Writes the state file.  This function runs on the writer thread if there is one,
  * so that a hung file system does not stall the engine. */
-static void write_file(struct live *l)
+static void write_file(struct state_file *l)
 {
     const struct postbag_port *port = l->port;
     struct postbag_room room = {0};
@@ -144,7 +147,7 @@ static void write_file(struct live *l)
 
 static void run_writer(void *arg)
 {
-    struct live *l = arg;
+    struct state_file *l = arg;
     int must_end;
 
     do {
@@ -157,7 +160,7 @@ static void run_writer(void *arg)
     } while (!must_end);
 }
 
-void postbag__live_start(struct live *l)
+void postbag__state_file_start(struct state_file *l)
 {
     const struct postbag_port *port = l->port;
 
@@ -172,7 +175,7 @@ void postbag__live_start(struct live *l)
     port->wake_free(port->ctx, l->wake);
 }
 
-void postbag__live_stop(struct live *l)
+void postbag__state_file_stop(struct state_file *l)
 {
     if (l->writer == NULL)
         return;
@@ -184,7 +187,8 @@ void postbag__live_stop(struct live *l)
 }
 
 /* Logs a failure of the last write, and returns 1 if there was one. */
-static int report_failure(struct live *l, const struct log *log, int64_t now_us)
+static int report_failure(
+    struct state_file *l, const struct log *log, int64_t now_us)
 {
     if (l->fault.code == POSTBAG_OK)
         return 0;
@@ -197,8 +201,8 @@ static int report_failure(struct live *l, const struct log *log, int64_t now_us)
     return 1;
 }
 
-void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
-    struct live_facts *facts)
+void postbag__state_file_step(struct state_file *l, const struct log *log,
+    int64_t now_us, struct state_facts *facts)
 {
     if (l->is_off || now_us < l->next_us)
         return;
@@ -238,7 +242,7 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     (void)report_failure(l, log, now_us);
 }
 
-void postbag__live_hurry(struct live *l)
+void postbag__state_file_hurry(struct state_file *l)
 {
     l->next_us = 0;
 }
@@ -246,7 +250,7 @@ void postbag__live_hurry(struct live *l)
 /* Returns l->next_us, the next time at which the relay's state is compared with the
  * state file.  The engine must run a step then, even if it is idle, so that a
  * change since the last comparison gets written. */
-int64_t postbag__live_deadline(const struct live *l, int64_t now_us)
+int64_t postbag__state_file_deadline(const struct state_file *l, int64_t now_us)
 {
     return !l->is_off && l->next_us > now_us ? l->next_us : INT64_MAX;
 }

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Lists the values that the relay reports in its state file, in the file's order.
- * The engine writes them (live.h), and the `postbag` command reads them.  Each name
+ * The engine writes them (state_file.h), and the `postbag` command reads them.  Each name
  * is a key in that file and has been released, so it must not change.
  *
  *     NUMBER(name)      an int64_t
- *     FLAG(name)        0 or 1; the field in struct live_facts is is_<name>
+ *     FLAG(name)        0 or 1; the field in struct state_facts is is_<name>
  *     TEXT(name, size)  one line of text; a reader keeps at most size - 1 bytes
  *
  * Times in ms count from boot, except for last_puback_ms.
  */
-#ifndef POSTBAG_SRC_LIVE_VALUES_H
-#define POSTBAG_SRC_LIVE_VALUES_H
+#ifndef POSTBAG_SRC_STATE_FILE_KEYS_H
+#define POSTBAG_SRC_STATE_FILE_KEYS_H
 
 /* clang-format off */
 /* In the state file, these values come before the counters of stats.h. */
-#define LIVE_FIRST_VALUES(NUMBER, FLAG, TEXT) \
+#define STATE_FIRST_KEYS(NUMBER, FLAG, TEXT) \
     TEXT(link, 16)         /* "up", "connecting" or "down" */ \
     NUMBER(link_attempts)  /* failed attempts to connect */ \
     NUMBER(next_try_ms)    /* time of the next attempt to connect, or 0 */ \
@@ -39,7 +39,7 @@
     NUMBER(pace_all)
 
 /* In the state file, these values come after the counters of stats.h. */
-#define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
+#define STATE_LAST_KEYS(NUMBER, FLAG, TEXT) \
     TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
     /* The database is meant to be in RAM: it is under /tmp, /run or /dev/shm. */ \
     FLAG(ram_chosen) \

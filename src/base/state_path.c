@@ -4,7 +4,7 @@
  * arguments, so the relay that writes the file and the tools that read it always
  * agree.  Any thread may call it.
  */
-#include "base/live_path.h"
+#include "base/state_path.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +17,7 @@ static int is_plain(char c)
            (c >= '0' && c <= '9') || c == '_' || c == '.' || c == '-';
 }
 
-int postbag__live_path(const char *run_dir, const char *db_path,
+int postbag__state_path(const char *run_dir, const char *db_path,
     const char *dest, char *out, size_t size)
 {
     int len = snprintf(out, size, "%s/%016llx-%s.state", run_dir,

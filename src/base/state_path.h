@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The path of a relay's live state file. */
-#ifndef POSTBAG_SRC_LIVE_PATH_H
-#define POSTBAG_SRC_LIVE_PATH_H
+/* The path of a relay's state file. */
+#ifndef POSTBAG_SRC_STATE_PATH_H
+#define POSTBAG_SRC_STATE_PATH_H
 
 #include <stddef.h>
 
@@ -13,7 +13,7 @@
  * dest outside [A-Za-z0-9_.-] become '_'.  Returns OK, or ETOOBIG if the name
  * does not fit into out.
  */
-POSTBAG_CHECK int postbag__live_path(const char *run_dir, const char *db_path,
+POSTBAG_CHECK int postbag__state_path(const char *run_dir, const char *db_path,
     const char *dest, char *out, size_t size);
 
 #endif
