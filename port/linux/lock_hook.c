@@ -4,7 +4,7 @@
  *
  * SQLite takes POSIX locks.  Those belong to the process, so they do not keep two
  * copies apart.  This hook replaces fcntl inside our copy, and takes
- * open-file-description locks on a twin (twins.h) instead.  They conflict with every
+ * open-file-description locks on a lock descriptor (lock_descriptors.h) instead.  They conflict with every
  * POSIX lock, and survive the closing of other descriptors.
  *
  * Only the databases that Postbag has claimed are affected.  The hook is never
@@ -21,7 +21,7 @@
 
 #include "linux_port.h"
 #include "loaded.h"
-#include "twins.h"
+#include "lock_descriptors.h"
 
 typedef int fcntl_call(int fd, int command, ...);
 
@@ -35,9 +35,9 @@ static int is_installed;
 
 /* ---- SQLite's calls ---- */
 
-/* Returns the bits of twin.held that the lock covers.  Each byte has a bit, except
+/* Returns the bits of lock_fd.held that the lock covers.  Each byte has a bit, except
  * that the database's shared range has only one. */
-static unsigned bits_of(const struct twin *t, const struct flock *lock)
+static unsigned bits_of(const struct lock_fd *t, const struct flock *lock)
 {
     enum { BITS = SHM_IN_USE - SHM_WRITER + 1 };
     off_t first = lock->l_start - (t->is_shm ? SHM_WRITER : PENDING_BYTE);
@@ -51,7 +51,7 @@ static unsigned bits_of(const struct twin *t, const struct flock *lock)
 }
 
 /* Returns 1 for a request that SQLite makes only while it has no lock at all. */
-static int is_first_lock(const struct twin *t, const struct flock *lock)
+static int is_first_lock(const struct lock_fd *t, const struct flock *lock)
 {
     return lock->l_type == F_RDLCK
                ? lock->l_start == PENDING_BYTE
@@ -59,16 +59,16 @@ static int is_first_lock(const struct twin *t, const struct flock *lock)
                      t->claim->is_single;
 }
 
-static int set_lock(int fd, int command, struct twin *t, struct flock *lock)
+static int set_lock(int fd, int command, struct lock_fd *t, struct flock *lock)
 {
     unsigned bits = bits_of(t, lock);
     int is_unlock = lock->l_type == F_UNLCK;
 
     if (is_first_lock(t, lock))
-        t->claim->uses_twins = 1;
+        t->claim->uses_lock_fds = 1;
     /* A lock that began as a POSIX lock must end as one. */
     if ((t->held & bits) == 0 &&
-        (is_unlock || bits == 0 || !t->claim->uses_twins))
+        (is_unlock || bits == 0 || !t->claim->uses_lock_fds))
         return atomic_load(&fcntl_next)(fd, command, lock);
     lock->l_pid = 0;
     int result = atomic_load(&fcntl_next)(
@@ -81,16 +81,17 @@ static int set_lock(int fd, int command, struct twin *t, struct flock *lock)
 }
 
 /* Returns the errno with which a request for a write lock must fail, or 0. */
-static int refusal(int fd, const struct twin *t, const struct flock *lock)
+static int refusal(int fd, const struct lock_fd *t, const struct flock *lock)
 {
-    /* A twin would grant what the kernel denies to a read-only descriptor. */
+    /* A lock descriptor would grant what the kernel denies to a read-only descriptor. */
     if (!t->is_shm && (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY)
         return EBADF;
     /* A checkpoint, or the last close with its lock on the database, would discard the
      * frames that a stale index lacks. */
     int may_discard =
         !t->is_shm || (lock->l_start == SHM_CHECKPOINTER && lock->l_len == 1);
-    return may_discard && postbag__twins_has_stale_index(t->claim) ? EAGAIN : 0;
+    return may_discard && postbag__lock_fds_has_stale_index(t->claim) ? EAGAIN
+                                                                      : 0;
 }
 
 /* Like the C library, this takes any third argument as a pointer. */
@@ -104,7 +105,7 @@ static int on_fcntl(int fd, int command, ...)
     if (command != F_SETLK && command != F_SETLKW && command != F_GETLK)
         return atomic_load(&fcntl_next)(fd, command, argument);
     struct flock *lock = argument;
-    struct twin *t = postbag__twins_find(fd);
+    struct lock_fd *t = postbag__lock_fds_find(fd);
     /* In a forked child, SQLite believes that it has the parent's two lasting locks. */
     if (t != NULL && t->is_shm && t->claim->is_inherited &&
         atomic_exchange(&t->claim->is_inherited, 0))
@@ -117,7 +118,7 @@ static int on_fcntl(int fd, int command, ...)
         errno = cause;
         return -1;
     }
-    if (t == NULL || !t->claim->uses_twins)
+    if (t == NULL || !t->claim->uses_lock_fds)
         return atomic_load(&fcntl_next)(fd, command, lock);
     lock->l_pid = 0;
     return atomic_load(&fcntl_next)(t->file.fd, F_OFD_GETLK, lock);
@@ -125,8 +126,8 @@ static int on_fcntl(int fd, int command, ...)
 
 /* ---- installing ---- */
 
-/* A twin needs /proc, and a kernel or sandbox that has its kind of lock. */
-static int system_has_twins(void)
+/* A lock descriptor needs /proc, and a kernel or sandbox that has its kind of lock. */
+static int system_has_lock_fds(void)
 {
     struct flock any = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
     int fd = open("/proc/thread-self/comm", O_RDONLY | O_CLOEXEC);
@@ -151,9 +152,9 @@ static void install(void)
     fcntl_next = (fcntl_call *)vfs->xGetSystemCall(vfs, "fcntl");
     is_installed =
         open_next != NULL && fcntl_next != NULL && close_next != NULL &&
-        postbag__twins_start(open_next, close_next) &&
-        replace(vfs, "open", (sqlite3_syscall_ptr)postbag__twins_open) &&
-        replace(vfs, "close", (sqlite3_syscall_ptr)postbag__twins_close) &&
+        postbag__lock_fds_start(open_next, close_next) &&
+        replace(vfs, "open", (sqlite3_syscall_ptr)postbag__lock_fds_open) &&
+        replace(vfs, "close", (sqlite3_syscall_ptr)postbag__lock_fds_close) &&
         replace(vfs, "fcntl", (sqlite3_syscall_ptr)on_fcntl);
 }
 
@@ -161,7 +162,7 @@ int postbag__linux_claim_locks(void *ctx, sqlite3_vfs *vfs, const char *path)
 {
     (void)ctx;
     if (vfs->iVersion < 3 || vfs->xGetSystemCall == NULL ||
-        vfs->xSetSystemCall == NULL || !system_has_twins())
+        vfs->xSetSystemCall == NULL || !system_has_lock_fds())
         return POSTBAG_OK;
     if (atomic_exchange(&vfs_to_hook, vfs) == NULL)
         stay_loaded((uintptr_t)&once);
@@ -170,7 +171,7 @@ int postbag__linux_claim_locks(void *ctx, sqlite3_vfs *vfs, const char *path)
     char real[PATH_MAX];
     if (realpath(path, real) == NULL)
         return errno == ENOMEM ? POSTBAG_ENOMEM : POSTBAG_OK;
-    struct claim *c = postbag__twins_claim(real);
+    struct claim *c = postbag__lock_fds_claim(real);
     if (c == NULL)
         return POSTBAG_ENOMEM;
     c->is_single = strcmp(vfs->zName, "unix-excl") == 0;
@@ -185,14 +186,14 @@ static struct flock range_of(short type, off_t start, off_t len)
         .l_type = type, .l_whence = SEEK_SET, .l_start = start, .l_len = len};
 }
 
-static int take(struct twin *t, short type, off_t start, off_t len)
+static int take(struct lock_fd *t, short type, off_t start, off_t len)
 {
     struct flock lock = range_of(type, start, len);
 
     return set_lock(t->file.fd, F_SETLK, t, &lock) == 0;
 }
 
-static void drop_posix_lock(const struct twin *t, off_t start, off_t len)
+static void drop_posix_lock(const struct lock_fd *t, off_t start, off_t len)
 {
     struct flock lock = range_of(F_UNLCK, start, len);
 
@@ -200,7 +201,7 @@ static void drop_posix_lock(const struct twin *t, off_t start, off_t len)
 }
 
 /* A second copy shares the POSIX lock, and must keep it. */
-static int move_read_lock(struct twin *t, off_t start, off_t len)
+static int move_read_lock(struct lock_fd *t, off_t start, off_t len)
 {
     if (!take(t, F_RDLCK, start, len))
         return 0;
@@ -210,7 +211,7 @@ static int move_read_lock(struct twin *t, off_t start, off_t len)
 }
 
 /* Every SQLite needs the whole range, so none gets in while one byte stays locked. */
-static int move_write_lock(struct twin *db)
+static int move_write_lock(struct lock_fd *db)
 {
     struct flock first = range_of(F_WRLCK, SHARED_FIRST, 1);
 
@@ -223,7 +224,7 @@ static int move_write_lock(struct twin *db)
 
 /* Moves the two locks that a connection in WAL mode holds while it is open.  The
  * other locks end with their transactions. */
-static int move_locks(struct twin *db, struct twin *shm)
+static int move_locks(struct lock_fd *db, struct lock_fd *shm)
 {
     struct flock writer = range_of(F_RDLCK, SHARED_FIRST, SHARED_BYTES);
     int is_exclusive = fcntl(db->file.fd, F_OFD_GETLK, &writer) == 0 &&
@@ -231,16 +232,16 @@ static int move_locks(struct twin *db, struct twin *shm)
 
     if (!is_exclusive && shm == NULL)
         return POSTBAG_OK;
-    db->claim->uses_twins = 1;
+    db->claim->uses_lock_fds = 1;
     if ((is_exclusive ? move_write_lock(db)
                       : move_read_lock(db, SHARED_FIRST, SHARED_BYTES)) &&
         (shm == NULL || move_read_lock(shm, SHM_IN_USE, 1)))
         return POSTBAG_OK;
-    db->claim->uses_twins = 0;
+    db->claim->uses_lock_fds = 0;
     return POSTBAG_ESTORAGE;
 }
 
 int postbag__linux_move_locks(const char *real)
 {
-    return postbag__twins_hand_over(real, move_locks);
+    return postbag__lock_fds_hand_over(real, move_locks);
 }

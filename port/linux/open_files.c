@@ -52,12 +52,12 @@ void postbag__linux_name_of(int fd, char out[NAME_BYTES])
 }
 
 static struct descriptor *by_suffix(
-    struct open_files *f, const char *suffix, int is_twin)
+    struct open_files *f, const char *suffix, int is_lock_fd)
 {
     if (suffix[0] == '\0')
-        return is_twin ? &f->db_twin : &f->db;
+        return is_lock_fd ? &f->db_lock_fd : &f->db;
     if (strcmp(suffix, "-shm") == 0)
-        return is_twin ? &f->shm_twin : &f->shm;
+        return is_lock_fd ? &f->shm_lock_fd : &f->shm;
     if (strcmp(suffix, "-wal") == 0)
         return &f->wal;
     return strcmp(suffix, "-shm (deleted)") == 0 ||
@@ -67,12 +67,12 @@ static struct descriptor *by_suffix(
 }
 
 /* Records `fd`, whose file has the database's name and then `suffix`, if it looks
- * like a descriptor of SQLite or a twin: open for reading and writing, and with
+ * like a descriptor of SQLite or a lock descriptor: open for reading and writing, and with
  * close-on-exec. */
 static void consider(struct open_files *f, const char *suffix, int fd)
 {
     int flags = fcntl(fd, F_GETFL);
-    struct descriptor *d = by_suffix(f, suffix, (flags & TWIN_MARK) != 0);
+    struct descriptor *d = by_suffix(f, suffix, (flags & LOCK_FD_FLAG) != 0);
 
     if (d == NULL || (flags & O_ACCMODE) != O_RDWR ||
         fcntl(fd, F_GETFD) != FD_CLOEXEC)

@@ -19,9 +19,9 @@ enum {
 
 enum { NAME_BYTES = 1024 }; /* twice the longest path that SQLite allows */
 
-/* The flag that marks a twin (twins.h), also for another copy of Postbag in the
+/* The flag that marks a lock descriptor (lock_descriptors.h), also for another copy of Postbag in the
  * process.  SQLite never sets it. */
-enum { TWIN_MARK = O_APPEND };
+enum { LOCK_FD_FLAG = O_APPEND };
 
 struct descriptor {
     int fd; /* -1 if the file is not open */
@@ -31,7 +31,7 @@ struct descriptor {
 
 struct open_files {
     struct descriptor db, shm, wal, deleted;
-    struct descriptor db_twin, shm_twin;
+    struct descriptor db_lock_fd, shm_lock_fd;
     /* One copy of SQLite opens the -shm file once, for all its connections.  It opens
      * it again only for another database file that has replaced the first, so the
      * count is 0 in that case. */

@@ -39,10 +39,10 @@ static void note_migration(struct health *h, int64_t now_us)
     h->schema_us = now_us + h->migration_pause_us;
 }
 
-/* The server needs a new mark after a change of the schema.  This sets no timer, since
+/* The server needs a new position after a change of the schema.  This sets no timer, since
  * the engine steps every poll_ms, and it reads only after a commit.  If the firmware
  * has said that the network is gone, a message might wake its modem. */
-static int needs_mark(struct health *h, int64_t now_us)
+static int needs_position(struct health *h, int64_t now_us)
 {
     const struct inbound *in = h->inbound;
 
@@ -53,7 +53,7 @@ static int needs_mark(struct health *h, int64_t now_us)
         return 0;
     h->data_version = version;
     h->schema_us = now_us + SCHEMA_CHECK_US;
-    return in->ops->is_mark_outdated(&in->run);
+    return in->ops->is_position_outdated(&in->run);
 }
 
 /* ---- the payload ---- */
@@ -124,21 +124,21 @@ static size_t describe(
 
 /* Adds the member "inbox" to the payload, whose length is `len`, and returns the new
  * length.  This can cost a commit, so it is done only for a message that is sent. */
-static size_t add_mark(struct health *h, int64_t now_us, size_t len)
+static size_t add_position(struct health *h, int64_t now_us, size_t len)
 {
     struct inbound *in = h->inbound;
-    char mark[MARK_SIZE] = "";
-    int64_t schema = in->run.marked_schema;
+    char position[POSITION_SIZE] = "";
+    int64_t schema = in->run.reported_schema;
 
     if (in->receiver != NULL)
-        in->ops->make_mark(&in->run, now_us, mark);
-    if (schema != 0 && schema != in->run.marked_schema)
+        in->ops->make_position(&in->run, now_us, position);
+    if (schema != 0 && schema != in->run.reported_schema)
         note_migration(h, now_us);
     h->reported.has_run = in->run.number != 0;
-    if (mark[0] == '\0')
+    if (position[0] == '\0')
         return len;
     (void)snprintf(h->text + len - 1, sizeof(h->text) - len + 1,
-        ",\"inbox\":\"%s\"}", mark);
+        ",\"inbox\":\"%s\"}", position);
     return strlen(h->text);
 }
 
@@ -202,7 +202,7 @@ static void publish(struct health *h, int64_t now_us, size_t len)
     const struct sender_status s = postbag__sender_status(h->sender);
     const struct postbag_frame frame = {.topic = h->ctx->config->health_topic,
         .payload = h->text,
-        .payload_len = add_mark(h, now_us, len),
+        .payload_len = add_position(h, now_us, len),
         .retain = 1};
     int err = postbag__transmit_aside(&h->sender->transmit, &frame);
 
@@ -329,7 +329,7 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
     take_findings(h, now_us, stalled, &stats);
     if (now_us >= backlog_us(h) && has_drained(h, now_us))
         h->due_us = 0;
-    if (needs_mark(h, now_us))
+    if (needs_position(h, now_us))
         h->due_us = 0;
     if (now_us >= h->read_us && now_us < next_us(h))
         (void)describe(h, now_us, &stats); /* to refresh h->findings */

@@ -34,7 +34,7 @@ struct health_news {
      * because the broker may have replaced the retained one with our will. */
     uint32_t connects;
     int is_paused, bulk_waits, has_held;
-    int has_run; /* the inbox's mark is complete */
+    int has_run; /* the inbox's position is complete */
     int64_t dead;
     const char *stalled; /* why writes fail, or ""; a static string */
 };
@@ -46,7 +46,7 @@ struct health {
     struct sender *sender;
     const struct link *link;
     const struct losses *losses;
-    struct inbound *inbound; /* gives the inbox's mark */
+    struct inbound *inbound; /* gives the inbox's position */
     /* When the inbound link, which receives commands, went down.  It is 0 while
      * that link is up, switched off or still starting. */
     int64_t inbound_down_ms;
@@ -64,7 +64,7 @@ struct health {
     /* When the backlog may be read again, and db->commits when it was last read. */
     int64_t backlog_us;
     uint32_t commits;
-    /* When the schema may next be compared with the mark's, and the database's
+    /* When the schema may next be compared with the position's, and the database's
      * version at the last comparison. */
     int64_t schema_us;
     unsigned data_version;

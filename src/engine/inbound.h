@@ -12,12 +12,12 @@
 #define POSTBAG_SRC_INBOUND_H
 
 #include "engine/connection.h"
+#include "engine/live_values.h"
 #include "engine/redelivery.h"
 #include "engine/state_file.h"
-#include "engine/values.h"
 #include "inbox/actions/actions.h"
-#include "inbox/mark.h"
 #include "inbox/polling.h"
+#include "inbox/position.h"
 #include "inbox/qos0_queue.h"
 #include "inbox/reply_queue.h"
 #include "inbox/session.h"
@@ -42,8 +42,9 @@ struct inbound_ops {
     int64_t (*deadline)(const struct inbound *in);
     void (*report)(const struct inbound *in, struct state_facts *facts);
     int (*add_run)(struct inbox_run *r, int64_t epoch);
-    void (*make_mark)(struct inbox_run *r, int64_t now_us, char out[MARK_SIZE]);
-    int (*is_mark_outdated)(const struct inbox_run *r);
+    void (*make_position)(
+        struct inbox_run *r, int64_t now_us, char out[POSITION_SIZE]);
+    int (*is_position_outdated)(const struct inbox_run *r);
     int (*start_workers)(struct worker_pool *pool);
     void (*stop_workers)(struct worker_pool *pool);
     int (*run_one)(struct worker_pool *pool, int *did_out);
@@ -55,7 +56,7 @@ struct inbound {
     const struct engine_context *ctx;
     struct connection *connection;
     const struct consumers *consumers;
-    struct values *values; /* checks each command for an echo */
+    struct live_values *values; /* checks each command for an echo */
     struct file_witness *witness;
     struct session session;
     struct action_watch actions;

@@ -10,15 +10,15 @@
 #include "engine/connection.h"
 #include "engine/device_name.h"
 #include "engine/health.h"
+#include "engine/live_values.h"
 #include "engine/state_file.h"
-#include "engine/values.h"
 
 struct outbound {
     const struct engine_context *ctx;
     struct connection *connection;
     struct sender *sender;
     struct health health;
-    struct values values;
+    struct live_values values;
     struct device_name name;
     struct result_queue results;
     struct settled result; /* the last result taken from `results` */

@@ -37,7 +37,7 @@ enum {
     "inbox_fetch.boot = " this_boot " AND inbox_fetch.epoch =" \
     " (SELECT epoch FROM main.outbox_dest WHERE name = inbox_fetch.dest)"
 
-/* Only a relay creates the table, because a new table ends its run (mark.h). */
+/* Only a relay creates the table, because a new table ends its run (position.h). */
 static inline int fetch_record_exists(struct db *db)
 {
     return postbag__has_column(db, "inbox_fetch", "upto");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps a fenced relay's runs (mark.h) valid.  Any engine can fence another destination's
+/* Keeps a fenced relay's runs (position.h) valid.  Any engine can fence another destination's
  * relay, so this is apart from the code that only a receiving program links. */
 #ifndef POSTBAG_SRC_INBOX_RUN_EPOCH_H
 #define POSTBAG_SRC_INBOX_RUN_EPOCH_H

@@ -10,7 +10,7 @@
 #include "inbox/consumer_store.h"
 #include "inbox/identity/identity.h"
 #include "inbox/inbox_errors.h"
-#include "inbox/mark.h"
+#include "inbox/position.h"
 
 /* This bounds the time for which a request holds the write lock. */
 enum { MOST_ARRIVALS = 10000 };
@@ -21,7 +21,7 @@ enum { MOST_ARRIVALS = 10000 };
 #define IS_WITHDRAWN "(content_hash IS zeroblob(32))"
 #define IS_OTHER_DEST "m.key <> '" META_CONSUMERS "' || ?3"
 
-/* The moment that a mark names. */
+/* The moment that a position names. */
 struct since {
     int64_t epoch, arrival;
 };
@@ -60,7 +60,7 @@ static int check_running(struct db *db, const struct withdrawal *w)
     return found < 0 ? found : found ? WITHDRAWAL_RUNNING : WITHDRAWAL_STORED;
 }
 
-static int check_mark(
+static int check_position(
     struct db *db, const struct withdrawal *w, struct since *out)
 {
     if (!postbag__has_column(db, "inbox_run", "epoch"))
@@ -68,9 +68,9 @@ static int check_mark(
     /* clang-format off */
     return require(SQL_FIND(db,
         "SELECT epoch, CAST(substr(" GIVEN("mark") ", ?3 + 1) AS INTEGER)"
-        " FROM main.inbox_run WHERE dest = ?2 AND schema_version = " MARK_SCHEMA
-        " AND substr(" GIVEN("mark") ", 1, ?3) = " MARK_STREAM " || " MARK_RUN,
-        SQL_TEXT(w->json), SQL_TEXT(w->dest), SQL_INT(MARK_ARRIVAL_OFFSET),
+        " FROM main.inbox_run WHERE dest = ?2 AND schema_version = " POSITION_SCHEMA
+        " AND substr(" GIVEN("mark") ", 1, ?3) = " POSITION_STREAM " || " POSITION_RUN,
+        SQL_TEXT(w->json), SQL_TEXT(w->dest), SQL_INT(POSITION_ARRIVAL_OFFSET),
         SQL_TO(&out->epoch), SQL_TO(&out->arrival)), WITHDRAWAL_CHANGED);
     /* clang-format on */
 }
@@ -80,8 +80,8 @@ static int check_whole(
 {
     /* clang-format off */
     return require(SQL_FIND(db,
-        "SELECT 1 WHERE " MARK_ARRIVAL " - ?3 BETWEEN 0 AND ?4"
-        " AND " MARK_ARRIVAL " - ?3 = (SELECT count(*) FROM main.inbox"
+        "SELECT 1 WHERE " POSITION_ARRIVAL " - ?3 BETWEEN 0 AND ?4"
+        " AND " POSITION_ARRIVAL " - ?3 = (SELECT count(*) FROM main.inbox"
         "  WHERE arrival > ?3 AND arrival <= ?3 + ?4)"
         " AND NOT EXISTS (SELECT 1 FROM main.inbox_run"
         "  WHERE dest = ?1 AND epoch > ?2 AND arrival < ?3)",
@@ -186,7 +186,7 @@ int postbag__withdraw(struct db *db, const struct withdrawal *w)
     if (verdict == WITHDRAWAL_STORED)
         verdict = check_running(db, w);
     if (verdict == WITHDRAWAL_DONE)
-        verdict = check_mark(db, w, &since);
+        verdict = check_position(db, w, &since);
     if (verdict == WITHDRAWAL_DONE)
         verdict = check_whole(db, w, &since);
     if (verdict == WITHDRAWAL_DONE)

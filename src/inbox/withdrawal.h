@@ -3,22 +3,22 @@
  * Proves that a command has never arrived, and keeps it from running later.  A wrong
  * proof is far worse than none, so every doubt gives "unknown".  No step uses a clock.
  *
- * The health message has a *mark* (mark.h), which names a moment in the history of
- * this database.  The server notes a mark before it first sends a command, so the
+ * The health message has a *position* (position.h), which names a moment in the history of
+ * this database.  The server notes a position before it first sends a command, so the
  * command cannot have arrived before that moment.  The proof has five steps:
  *
- * 1. This file descends from the one that gave the mark.  Three tests rule out the
+ * 1. This file descends from the one that gave the position.  Three tests rule out the
  *    other files:
- *    - The stream is the mark's.  A new database has another, and so has a copy
+ *    - The stream is the position's.  A new database has another, and so has a copy
  *      that maintenance/witness.h has noticed.
- *    - The mark's run is in inbox_run.  A copy from before that run lacks it.  An SQL
+ *    - The position's run is in inbox_run.  A copy from before that run lacks it.  An SQL
  *      dump loses it too, because the run's number is a rowid.
  *    - PRAGMA schema_version is as the run has stored it.  A copy by VACUUM INTO,
  *      a restore through SQLite and a rebuilt table all change that value.  The
- *      spacing in mark.c makes a match with an older copy unlikely, not impossible.
- * 2. The inbox has every row since the mark.  Arrival numbers are consecutive, and
+ *      spacing in position.c makes a match with an older copy unlikely, not impossible.
+ * 2. The inbox has every row since the position.  Arrival numbers are consecutive, and
  *    the newest row is never deleted, so a deleted row leaves a gap.  No later run
- *    began below the mark's arrival, as it could after a lost, unsynced commit.
+ *    began below the position's arrival, as it could after a lost, unsynced commit.
  * 3. The command would have its row.  A command is committed before its handler
  *    runs.  Each run had a consumer for the topic, and all of those keep the
  *    sender's id.
@@ -31,7 +31,7 @@
  * 5. It cannot run later.  One synced transaction makes these tests and stores the
  *    id as withdrawn.  The receiver refuses that id for every consumer.
  *
- * Nothing here can notice a disk that goes back in time within the mark's run, or a
+ * Nothing here can notice a disk that goes back in time within the position's run, or a
  * second board under the same name.  A withdrawal lasts as long as its row.
  */
 #ifndef POSTBAG_SRC_INBOX_WITHDRAWAL_H

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
-#include "common/mark.h"
+#include "common/label.h"
 #include "common/progress.h"
 #include "postbag/admin.h"
 
@@ -31,7 +31,7 @@ static int finding_plain(
         strcmp(check, "schema") == 0 && strstr(text, " is missing") != NULL;
 
     count_finding(ctx, check);
-    mark_line(MARK_FAIL);
+    label_line(LABEL_FAIL);
     out_line(stdout, "%s%s%s: %s%s", check, dest == NULL ? "" : " ",
         dest == NULL ? "" : dest, text, is_missing ? ": run postbag init" : "");
     return 0;
@@ -42,7 +42,7 @@ static int ledger_plain(
 {
     (void)ctx;
     progress_end();
-    mark_line(s->ledger_gap == 0 ? MARK_OK : MARK_FAIL);
+    label_line(s->ledger_gap == 0 ? LABEL_OK : LABEL_FAIL);
     out_text(stdout, "%s: %jd put", dest, s->put);
     if (s->replayed != 0)
         out_text(stdout, " + %jd replayed", s->replayed);
@@ -59,7 +59,7 @@ static int dropped_plain(void *ctx, const char *dest, const char *reason,
     (void)ctx;
     (void)dest;
     (void)bytes;
-    mark_line(MARK_NONE);
+    label_line(LABEL_NONE);
     out_line(stdout, "  dropped, %s: %jd", reason, messages);
     return 0;
 }
@@ -141,13 +141,13 @@ static void print_verdict(struct check *c, int is_json, enum delivery delivery)
             c->json, "sound", c->findings == 0 && delivery < DELIVERY_STALLED);
         json_close(c->json, '}');
     } else if (c->findings == 0) {
-        mark_line(MARK_OK);
+        label_line(LABEL_OK);
         /* The word "sound" suggests that all is well.  So print only "consistent"
          * in two cases:
          * - Delivery has a problem.
-         * - The lines have status marks, as in `postbag doctor` on a terminal.
+         * - The lines have status labels, as in `postbag doctor` on a terminal.
          *   "Sound" could then seem to contradict a [FAIL] on another line. */
-        if (mark_is_shown() || delivery == DELIVERY_REFUSED)
+        if (label_is_shown() || delivery == DELIVERY_REFUSED)
             (void)puts("the database is consistent");
         else if (delivery == DELIVERY_FINE)
             (void)puts("sound");

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/error.h"
-#include "common/flaw.h"
+#include "common/exec_check.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/no_proxy.h"
@@ -16,12 +16,12 @@
 
 static void warn_of_program(const char *path, int line, char *const *words)
 {
-    struct flaw f;
+    struct exec_check f;
 
-    flaw_find(words, &f);
-    if (f.kind == FLAW_NONE || strstr(f.name, "%n") != NULL)
+    exec_check_program(words, &f);
+    if (f.kind == EXEC_PROBLEM_NONE || strstr(f.name, "%n") != NULL)
         return;
-    if (f.kind == FLAW_MISSING)
+    if (f.kind == EXEC_PROBLEM_MISSING)
         (void)cli_error(CLI_OK,
             "%s:%d: warning: exec: %s is missing or not executable", path, line,
             f.name);

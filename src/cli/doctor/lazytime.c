@@ -14,7 +14,7 @@
 
 #include "base/lesser.h"
 #include "common/fstab.h"
-#include "common/mark.h"
+#include "common/label.h"
 
 enum {
     /* One commit of the ext4 journal writes a descriptor, the inode and a commit
@@ -73,7 +73,7 @@ void lazytime_advise(const char *path)
         return;
     double bytes = (double)JOURNAL_BLOCKS * (double)disk.f_bsize /
                    (double)greater(interval_s, EXAMPLE_PAUSE_S);
-    mark_line(MARK_NONE);
+    label_line(LABEL_NONE);
     (void)printf("lazytime: off; at one message every %d s, this mount option "
                  "would save about %.0f kB of writes per message, or %.0f MB a "
                  "day\n",

@@ -162,7 +162,7 @@ static int ask_back_end(struct probe *p, const char *ask, int *reason)
         if (*reason == REASON_NO_SUBSCRIBERS && i >= UNHEARD_QUESTIONS)
             return 0;
         if (client_await(&p->client, ANSWER_MS) == 1) {
-            steps_set(p->steps, STEP_RECEIPT, MARK_OK,
+            steps_set(p->steps, STEP_RECEIPT, LABEL_OK,
                 "the back end answers on %s", p->config->engine.receipt_topic);
             return 1;
         }
@@ -187,7 +187,7 @@ static void test_receipt(struct probe *p)
         steps_refuse(p->steps, STEP_RECEIPT, answer,
             "the broker lets this device write, but not read");
     else if (!is_decided)
-        steps_set(p->steps, STEP_RECEIPT, MARK_FAIL,
+        steps_set(p->steps, STEP_RECEIPT, LABEL_FAIL,
             "no back end %s %s; " STEPS_BACK_END_REMEDY,
             reason == REASON_NO_SUBSCRIBERS ? "subscribes to" : "answers on",
             ask);
@@ -210,7 +210,7 @@ static int test_publish(struct probe *p)
         topic = receipt_topic(p, "ask", ask);
         reason = publish_question(p, topic);
     } else {
-        steps_set(p->steps, STEP_PUBLISH, MARK_NONE,
+        steps_set(p->steps, STEP_PUBLISH, LABEL_NONE,
             "not tested: that needs health_topic or receipt_topic");
         return 1;
     }
@@ -218,9 +218,9 @@ static int test_publish(struct probe *p)
         return 0;
     if (p->client.link.mqtt_version == 5)
         steps_set(
-            p->steps, STEP_PUBLISH, MARK_OK, "the broker accepts %s", topic);
+            p->steps, STEP_PUBLISH, LABEL_OK, "the broker accepts %s", topic);
     else
-        steps_set(p->steps, STEP_PUBLISH, MARK_WARN,
+        steps_set(p->steps, STEP_PUBLISH, LABEL_WARN,
             "%s is acknowledged, but MQTT 3.1.1 cannot report a refusal",
             topic);
     return 1;
@@ -246,11 +246,11 @@ static int subscribe_consumers(struct probe *p, struct client *client)
             qos0_filter = filter;
     }
     if (qos0_filter != NULL)
-        steps_set(p->steps, STEP_SUBSCRIBE, MARK_WARN,
+        steps_set(p->steps, STEP_SUBSCRIBE, LABEL_WARN,
             "the broker grants %s only QoS 0, which can lose commands",
             qos0_filter);
     else
-        steps_set(p->steps, STEP_SUBSCRIBE, MARK_OK, "the broker grants %s%s",
+        steps_set(p->steps, STEP_SUBSCRIBE, LABEL_OK, "the broker grants %s%s",
             filter,
             config_count(c, SECTION_CONSUMER) > 1 ? " and the other filters"
                                                   : "");
@@ -275,7 +275,7 @@ static int test_subscription(struct probe *p)
     if (client_connect(&inbound, &mqtt, options) == 0)
         has_passed = subscribe_consumers(p, &inbound);
     else
-        steps_set(p->steps, STEP_SUBSCRIBE, MARK_FAIL,
+        steps_set(p->steps, STEP_SUBSCRIBE, LABEL_FAIL,
             "the connection for commands: %s; allow its client id, or set "
             "single_connection = 1",
             inbound.error);

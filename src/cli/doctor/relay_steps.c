@@ -66,17 +66,17 @@ static void set_connection(struct steps *s, const struct relay_state *l)
 {
     if (l->stats.connected) {
         steps_set(
-            s, STEP_LOOKUP, MARK_OK, "the running relay has found its broker");
+            s, STEP_LOOKUP, LABEL_OK, "the running relay has found its broker");
         if (is_file_newer(s->config, l))
-            steps_set(s, STEP_CONNECT, MARK_WARN,
+            steps_set(s, STEP_CONNECT, LABEL_WARN,
                 "the relay connected before the file was changed; to test the "
                 "change, reload or stop the relay");
         else
-            steps_set(s, STEP_CONNECT, MARK_OK, "the relay is connected");
+            steps_set(s, STEP_CONNECT, LABEL_OK, "the relay is connected");
         if (l->server_certificate_end_s != 0)
             steps_set(
-                s, STEP_TLS, MARK_OK, "it trusts the broker's certificate");
-        steps_set(s, STEP_LOGIN, MARK_OK, "the broker accepts it");
+                s, STEP_TLS, LABEL_OK, "it trusts the broker's certificate");
+        steps_set(s, STEP_LOGIN, LABEL_OK, "the broker accepts it");
     } else if (has_hung_up(l)) {
         steps_refuse(s, STEP_PUBLISH,
             "the broker refuses a message and closes the connection",
@@ -86,7 +86,7 @@ static void set_connection(struct steps *s, const struct relay_state *l)
             l->error[0] != '\0' ? l->error : "it is not connected";
         const struct cause cause = steps_find_cause(error);
 
-        steps_set(s, cause.step, MARK_FAIL, "the running relay: %s%s", error,
+        steps_set(s, cause.step, LABEL_FAIL, "the running relay: %s%s", error,
             cause.remedy);
     }
 }
@@ -98,19 +98,19 @@ static void set_publish(
         steps_refuse(
             s, STEP_PUBLISH, "the broker refused a message", l->refusal);
     else if (strcmp(l->health, "refused") == 0 && l->stats.delivered > 0)
-        steps_set(s, STEP_PUBLISH, MARK_WARN,
+        steps_set(s, STEP_PUBLISH, LABEL_WARN,
             "the broker has accepted messages, but refused health_topic at the "
             "last try; if the ACL is right now, reload the relay to test it");
     else if (strcmp(l->health, "refused") == 0)
         steps_refuse(s, STEP_PUBLISH, "health_topic", "the broker refused it");
     else if (l->stats.delivered == 0 && strcmp(l->health, "accepted") != 0)
-        steps_set(s, STEP_PUBLISH, MARK_NONE,
+        steps_set(s, STEP_PUBLISH, LABEL_NONE,
             "not tested: the relay has sent no message yet");
     else if (l->stats.mqtt_version == 5)
-        steps_set(s, STEP_PUBLISH, MARK_OK,
+        steps_set(s, STEP_PUBLISH, LABEL_OK,
             "the broker accepts the relay's messages");
     else
-        steps_set(s, STEP_PUBLISH, MARK_WARN,
+        steps_set(s, STEP_PUBLISH, LABEL_WARN,
             "messages are acknowledged, but MQTT 3.1.1 cannot report a "
             "refusal");
 }
@@ -121,28 +121,28 @@ static void set_subscription(struct steps *s, const struct relay_state *l)
         steps_refuse(s, STEP_SUBSCRIBE, "a consumer's filter",
             "the broker refused it, and the relay's log names it");
     else if (l->inbound_down_ms != 0 || strcmp(l->inbound, "off") == 0)
-        steps_set(s, STEP_SUBSCRIBE, MARK_FAIL,
+        steps_set(s, STEP_SUBSCRIBE, LABEL_FAIL,
             "the relay is not subscribed (%s); see its log",
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
     else if (l->stats.filters_qos0.count > 0)
-        steps_set(s, STEP_SUBSCRIBE, MARK_WARN,
+        steps_set(s, STEP_SUBSCRIBE, LABEL_WARN,
             "the broker grants only QoS 0, which can lose commands");
     else
-        steps_set(s, STEP_SUBSCRIBE, MARK_OK, "the relay is subscribed");
+        steps_set(s, STEP_SUBSCRIBE, LABEL_OK, "the relay is subscribed");
 }
 
 static void set_receipt(struct steps *s, const struct relay_state *l)
 {
     if (l->unanswered_ms != 0)
-        steps_set(s, STEP_RECEIPT, MARK_FAIL,
+        steps_set(s, STEP_RECEIPT, LABEL_FAIL,
             "no back end has answered on %s for %s; " STEPS_BACK_END_REMEDY,
             s->config->engine.receipt_topic,
             AS_SPAN(when_boot_ms() - l->unanswered_ms));
     else if (strcmp(l->question, "answered") == 0)
-        steps_set(s, STEP_RECEIPT, MARK_OK,
+        steps_set(s, STEP_RECEIPT, LABEL_OK,
             "the back end answered the relay's last question");
     else
-        steps_set(s, STEP_RECEIPT, MARK_NONE, "not tested: the relay %s",
+        steps_set(s, STEP_RECEIPT, LABEL_NONE, "not tested: the relay %s",
             l->question[0] == '\0' ? "is too old to report its questions"
                                    : "has not asked for one yet");
 }
@@ -160,7 +160,7 @@ void relay_steps(struct steps *s, const struct report *r)
         relay_state_read(&l, r->state_path);
     }
     if (!l.is_known) {
-        steps_set(s, STEP_CONNECT, MARK_FAIL,
+        steps_set(s, STEP_CONNECT, LABEL_FAIL,
             "a relay is running, but its state is not in %s; give --run-dir, "
             "or stop the relay",
             report_run_dir(r));

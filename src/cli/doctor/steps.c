@@ -24,19 +24,19 @@ static const struct {
 };
 
 void steps_set(
-    struct steps *s, enum step step, enum mark mark, const char *format, ...)
+    struct steps *s, enum step step, enum label label, const char *format, ...)
 {
     struct step_result *r = &s->results[step];
     va_list args;
 
     r->is_done = 1;
-    r->mark = mark;
+    r->label = label;
     va_start(args, format);
     (void)vsnprintf(r->text, sizeof(r->text), format, args);
     va_end(args);
     if (!s->prints)
         return;
-    mark_print(mark);
+    label_print(label);
     out_line(stdout, "%s: %s", names[step].label, r->text);
     (void)fflush(stdout);
 }
@@ -72,12 +72,12 @@ void steps_refuse(
         postbag_paho_certificate_name(mqtt->cert_file, name, NULL) ==
             POSTBAG_OK &&
         strcmp(name, mqtt->client_id) != 0)
-        steps_set(s, step, MARK_FAIL,
+        steps_set(s, step, LABEL_FAIL,
             "%s: %s; the device's name \"%s\" differs from the certificate's "
             "name \"%s\": correct that, or else the broker's ACL",
             what, why, mqtt->client_id, name);
     else
-        steps_set(s, step, MARK_FAIL,
+        steps_set(s, step, LABEL_FAIL,
             "%s: %s; allow this topic for %s in the broker's ACL, or correct "
             "the device's name",
             what, why, identity(s->config, who, sizeof(who)));
@@ -153,18 +153,18 @@ static void pass_connection_steps(
 
     if (end > STEP_LOOKUP && host[0] != '[' &&
         strspn(host, "0123456789.") != (size_t)host_len)
-        steps_set(s, STEP_LOOKUP, MARK_OK, "%.*s", host_len, host);
+        steps_set(s, STEP_LOOKUP, LABEL_OK, "%.*s", host_len, host);
     if (path_warning != NULL)
-        steps_set(s, STEP_CONNECT, MARK_WARN, "%s", path_warning);
+        steps_set(s, STEP_CONNECT, LABEL_WARN, "%s", path_warning);
     else if (end > STEP_CONNECT)
-        steps_set(
-            s, STEP_CONNECT, MARK_OK, "%.*s", (int)strcspn(host, "/?, "), host);
+        steps_set(s, STEP_CONNECT, LABEL_OK, "%.*s", (int)strcspn(host, "/?, "),
+            host);
     if (end > STEP_TLS && has_tls(mqtt->uri))
-        steps_set(s, STEP_TLS, MARK_OK, "%s",
+        steps_set(s, STEP_TLS, LABEL_OK, "%s",
             mqtt->psk_file != NULL ? "the broker has the same key"
                                    : "the broker's certificate is trusted");
     if (end > STEP_LOGIN)
-        steps_set(s, STEP_LOGIN, MARK_OK, "the broker accepts %s",
+        steps_set(s, STEP_LOGIN, LABEL_OK, "the broker accepts %s",
             identity(s->config, who, sizeof(who)));
 }
 
@@ -181,7 +181,7 @@ void steps_set_connection(
     /* Drop the prefixes that repeat the step's label. */
     error += text_prefix(error, strlen(error), "TLS: ");
     error += text_prefix(error, strlen(error), "no connection: ");
-    steps_set(s, cause.step, MARK_FAIL, "%s%s", error, cause.remedy);
+    steps_set(s, cause.step, LABEL_FAIL, "%s%s", error, cause.remedy);
 }
 
 /* ---- the result --------------------------------------------------------- */
@@ -190,7 +190,7 @@ enum step steps_failed(const struct steps *s)
 {
     enum step step = STEP_LOOKUP;
 
-    while (step < STEP_COUNT && s->results[step].mark != MARK_FAIL)
+    while (step < STEP_COUNT && s->results[step].label != LABEL_FAIL)
         step++;
     return step;
 }
@@ -204,7 +204,7 @@ int steps_exit_code(const struct steps *s)
     /* If a terminal already shows the failed step's line, the error only names the
      * step.  Otherwise the error gives the details too, because a script may keep
      * only stderr. */
-    if (s->prints && mark_is_shown())
+    if (s->prints && label_is_shown())
         return cli_error(
             CLI_REFUSED, "the step \"%s\" failed", names[step].label);
     return cli_error(
@@ -213,10 +213,10 @@ int steps_exit_code(const struct steps *s)
 
 void steps_json(const struct steps *s, struct json *j)
 {
-    static const char *const states[] = {[MARK_NONE] = "untested",
-        [MARK_OK] = "ok",
-        [MARK_WARN] = "warning",
-        [MARK_FAIL] = "failed"};
+    static const char *const states[] = {[LABEL_NONE] = "untested",
+        [LABEL_OK] = "ok",
+        [LABEL_WARN] = "warning",
+        [LABEL_FAIL] = "failed"};
 
     json_open(j, "steps", '[');
     for (int step = 0; step < STEP_COUNT; step++) {
@@ -226,7 +226,7 @@ void steps_json(const struct steps *s, struct json *j)
             continue;
         json_open(j, NULL, '{');
         json_text(j, "step", names[step].key);
-        json_text(j, "state", states[r->mark]);
+        json_text(j, "state", states[r->label]);
         json_text(j, "text", r->text);
         json_close(j, '}');
     }

@@ -4,7 +4,7 @@
 #ifndef POSTBAG_CLI_DOCTOR_STEPS_H
 #define POSTBAG_CLI_DOCTOR_STEPS_H
 
-#include "common/mark.h"
+#include "common/label.h"
 #include "config/config.h"
 
 #define STEPS_BACK_END_REMEDY \
@@ -29,13 +29,13 @@ struct steps {
     int prints; /* print each result as soon as it is known */
     struct step_result {
         int is_done;
-        enum mark mark;
+        enum label label;
         char text[900];
     } results[STEP_COUNT];
 };
 
 __attribute__((format(printf, 4, 5))) void steps_set(
-    struct steps *s, enum step step, enum mark mark, const char *format, ...);
+    struct steps *s, enum step step, enum label label, const char *format, ...);
 
 /* Maps the text of a connection error to the step that failed and to a remedy. */
 struct cause {

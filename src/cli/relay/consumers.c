@@ -15,7 +15,7 @@
 
 #include "base/rejection.h"
 #include "common/error.h"
-#include "common/flaw.h"
+#include "common/exec_check.h"
 #include "common/journal.h"
 #include "common/out.h"
 #include "engine/registration.h"
@@ -166,7 +166,7 @@ static void log_errors(const struct exec_handler *h,
 /* Whether the loader has ended the program for lack of a library, before main.  Its
  * message begins with the program's name, unlike that for a child of the program.
  * Writes the cause to f. */
-static int lacks_library(struct flaw *f, const struct program_result *r)
+static int lacks_library(struct exec_check *f, const struct program_result *r)
 {
     enum { LOADER_EXIT = 127 };
     char errors[sizeof(r->errors) + 1] = "";
@@ -178,7 +178,7 @@ static int lacks_library(struct flaw *f, const struct program_result *r)
         sscanf(errors + strlen(f->name),
             ": error while loading shared libraries: %63[^:]", library) != 1)
         return 0;
-    f->kind = FLAW_INCOMPLETE;
+    f->kind = EXEC_PROBLEM_INCOMPLETE;
     (void)snprintf(
         f->cause, sizeof(f->cause), "its library %s cannot be loaded", library);
     return 1;
@@ -186,7 +186,7 @@ static int lacks_library(struct flaw *f, const struct program_result *r)
 
 /* Adds the error of a failed start to f.  Unless that error is about the program's
  * file or the command, a later start may succeed. */
-static void explain_start(struct flaw *f, int err)
+static void explain_start(struct exec_check *f, int err)
 {
     int is_lasting = err == ENOEXEC || err == EACCES || err == EPERM ||
                      err == ELOOP || err == ELIBBAD || err == EISDIR ||
@@ -195,33 +195,34 @@ static void explain_start(struct flaw *f, int err)
     if (err == E2BIG)
         (void)snprintf(f->cause, sizeof(f->cause),
             "the attributes are too large for the environment");
-    else if (f->kind != FLAW_LIKELY || err != ENOEXEC)
+    else if (f->kind != EXEC_PROBLEM_LIKELY || err != ENOEXEC)
         /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
         (void)snprintf(f->cause, sizeof(f->cause), "%s", strerror(err));
-    f->kind = is_lasting ? FLAW_CERTAIN : FLAW_NONE;
+    f->kind = is_lasting ? EXEC_PROBLEM_CERTAIN : EXEC_PROBLEM_NONE;
 }
 
 /* A part that the program once had is only missing, as its own file can be.  A part that
  * it never had is a mistake. */
-static void weigh_missing_part(struct flaw *f, int was_there)
+static void weigh_missing_part(struct exec_check *f, int was_there)
 {
-    if (f->kind == FLAW_INCOMPLETE)
-        f->kind = was_there ? FLAW_MISSING : FLAW_CERTAIN;
+    if (f->kind == EXEC_PROBLEM_INCOMPLETE)
+        f->kind = was_there ? EXEC_PROBLEM_MISSING : EXEC_PROBLEM_CERTAIN;
 }
 
-static void examine(const struct exec_handler *h, struct flaw *out)
+static void examine(const struct exec_handler *h, struct exec_check *out)
 {
-    flaw_find(h->argv, out);
-    if (out->kind == FLAW_NONE)
+    exec_check_program(h->argv, out);
+    if (out->kind == EXEC_PROBLEM_NONE)
         h->history->was_complete = 1;
     weigh_missing_part(out, h->history->was_complete);
 }
 
 /* Ends an attempt whose program has not started, and so has done nothing. */
 static enum postbag_outcome fail_to_start(struct exec_handler *h,
-    const struct postbag_command *cmd, const struct flaw *f)
+    const struct postbag_command *cmd, const struct exec_check *f)
 {
-    int is_passing = f->kind == FLAW_CERTAIN && flaw_is_being_written(f);
+    int is_passing =
+        f->kind == EXEC_PROBLEM_CERTAIN && exec_is_being_written(f);
     char reason[POSTBAG_REASON_MAX];
 
     (void)snprintf(h->error, sizeof(h->error), "cannot run %s: %s%s", f->name,
@@ -231,8 +232,8 @@ static enum postbag_outcome fail_to_start(struct exec_handler *h,
     (void)snprintf(reason, sizeof(reason), CANNOT_START "%.*s",
         (int)(sizeof(reason) - sizeof(CANNOT_START)), f->cause);
     (void)rejection_set(cmd, reason, REJECTION_UNSTARTED);
-    return f->kind == FLAW_CERTAIN && !is_passing ? POSTBAG_REJECT
-                                                  : POSTBAG_RETRY;
+    return f->kind == EXEC_PROBLEM_CERTAIN && !is_passing ? POSTBAG_REJECT
+                                                          : POSTBAG_RETRY;
 }
 
 /* Map the way the program ended to the command's outcome.  Unless that is
@@ -287,10 +288,10 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     const struct consumer_keys *k = h->keys;
     struct environment env;
     struct program_result r = {.end = PROGRAM_NOT_STARTED, .number = ENOMEM};
-    struct flaw f;
+    struct exec_check f;
 
     examine(h, &f);
-    if (f.kind == FLAW_MISSING || f.kind == FLAW_CERTAIN)
+    if (f.kind == EXEC_PROBLEM_MISSING || f.kind == EXEC_PROBLEM_CERTAIN)
         return fail_to_start(h, cmd, &f);
     struct program p = {.argv = h->argv,
         .binary = f.is_binary && f.name == h->argv[0] ? f.file : NULL,
@@ -396,7 +397,7 @@ static struct exec_handler *add_handler(struct exec_handler **list,
     const struct section *s, const char *db_path, const char *name)
 {
     struct exec_handler *h = malloc(sizeof(*h));
-    struct flaw f;
+    struct exec_check f;
 
     if (h == NULL)
         return NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See twins.h. */
-#include "twins.h"
+/* See lock_descriptors.h. */
+#include "lock_descriptors.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -16,14 +16,15 @@
  * that uses a descriptor can look it up without the mutex. */
 struct entry {
     struct entry *next;
-    atomic_int fd;             /* -1 if the entry is free */
-    struct twin *_Atomic twin; /* &unclaimed, or NULL if it is not known yet */
-    int is_kept;               /* SQLite has closed it, but it is open */
+    atomic_int fd; /* -1 if the entry is free */
+    struct lock_fd
+        *_Atomic lock_fd; /* &unclaimed, or NULL if it is not known yet */
+    int is_kept;          /* SQLite has closed it, but it is open */
 };
 
-static struct twin unclaimed;
+static struct lock_fd unclaimed;
 static struct claim *_Atomic claims;
-static struct twin *_Atomic twins;
+static struct lock_fd *_Atomic lock_fds;
 static struct entry *_Atomic entries;
 static open_call *_Atomic open_next;
 static close_call *_Atomic close_next;
@@ -59,7 +60,7 @@ static struct entry *entry_of(int fd)
 }
 
 /* Returns NULL if memory has run out. */
-static struct entry *add_entry(int fd, struct twin *t)
+static struct entry *add_entry(int fd, struct lock_fd *t)
 {
     struct entry *e = entry_of(fd);
 
@@ -73,24 +74,24 @@ static struct entry *add_entry(int fd, struct twin *t)
         entries = e;
     }
     e->is_kept = 0;
-    e->twin = t;
+    e->lock_fd = t;
     e->fd = fd;
     return e;
 }
 
 static void remove_entry(struct entry *e)
 {
-    e->twin = NULL;
+    e->lock_fd = NULL;
     e->fd = -1;
 }
 
-/* Counts the descriptors that SQLite uses for the twin's file. */
-static uint32_t users(const struct twin *t)
+/* Counts the descriptors that SQLite uses for the lock descriptor's file. */
+static uint32_t users(const struct lock_fd *t)
 {
     uint32_t count = 0;
 
     for (const struct entry *e = entries; e != NULL; e = e->next)
-        count += e->twin == t && !e->is_kept;
+        count += e->lock_fd == t && !e->is_kept;
     return count;
 }
 
@@ -106,7 +107,7 @@ static struct claim *claim_of(const char *name, const char *suffix)
     return c;
 }
 
-struct claim *postbag__twins_claim(const char *real)
+struct claim *postbag__lock_fds_claim(const char *real)
 {
     size_t bytes = strlen(real) + 1;
 
@@ -117,18 +118,18 @@ struct claim *postbag__twins_claim(const char *real)
         c->next = claims;
         claims = c;
         for (struct entry *e = entries; e != NULL; e = e->next)
-            if (e->twin == &unclaimed)
-                e->twin = NULL;
+            if (e->lock_fd == &unclaimed)
+                e->lock_fd = NULL;
     }
     leave();
     return c;
 }
 
-/* ---- opening twins ---- */
+/* ---- opening lock descriptors ---- */
 
-static struct twin *twin_by_inode(dev_t device, ino_t inode)
+static struct lock_fd *lock_fd_by_inode(dev_t device, ino_t inode)
 {
-    struct twin *t = twins;
+    struct lock_fd *t = lock_fds;
 
     while (t != NULL && (t->file.device != device || t->file.inode != inode))
         t = t->next;
@@ -146,37 +147,37 @@ static int open_marked(const char *path)
     while (fd >= 0 && fd <= STDERR_FILENO && fcntl(fd, F_SETFD, 0) == 0);
     if (fd >= 0)
         (void)close(fd);
-    return open(path, O_RDWR | TWIN_MARK | O_CLOEXEC | O_NOFOLLOW);
+    return open(path, O_RDWR | LOCK_FD_FLAG | O_CLOEXEC | O_NOFOLLOW);
 }
 
-/* Returns the twin of the claim's file at `path`, or NULL. */
-static struct twin *twin_at(struct claim *c, const char *path)
+/* Returns the lock descriptor of the claim's file at `path`, or NULL. */
+static struct lock_fd *lock_fd_at(struct claim *c, const char *path)
 {
     struct stat info;
 
     if (stat(path, &info) != 0)
         return NULL;
-    struct twin *t = twin_by_inode(info.st_dev, info.st_ino);
+    struct lock_fd *t = lock_fd_by_inode(info.st_dev, info.st_ino);
     if (t != NULL || (t = malloc(sizeof(*t))) == NULL)
         return t;
-    *t = (struct twin){.next = twins,
+    *t = (struct lock_fd){.next = lock_fds,
         .claim = c,
         .file = {-1, info.st_dev, info.st_ino},
         .is_shm = strcmp(path, c->path) != 0};
-    twins = t; /* before the open, for a child that is forked meanwhile */
+    lock_fds = t; /* before the open, for a child that is forked meanwhile */
     t->file.fd = open_marked(path);
     if (t->file.fd >= 0)
         return t;
-    twins = t->next;
+    lock_fds = t->next;
     free(t);
     return NULL;
 }
 
-/* Returns the twin for `fd`, or &unclaimed, or NULL on an error. */
-static struct twin *identify(int fd)
+/* Returns the lock descriptor for `fd`, or &unclaimed, or NULL on an error. */
+static struct lock_fd *identify(int fd)
 {
     const struct descriptor d = postbag__linux_descriptor(fd);
-    struct twin *t = twin_by_inode(d.device, d.inode);
+    struct lock_fd *t = lock_fd_by_inode(d.device, d.inode);
     char name[NAME_BYTES];
 
     if (t != NULL)
@@ -187,17 +188,17 @@ static struct twin *identify(int fd)
         c = claim_of(name, "-shm");
     if (c == NULL)
         return &unclaimed;
-    t = twin_at(c, name);
+    t = lock_fd_at(c, name);
     if (t != NULL && t->file.inode == d.inode)
         return t;
-    c->uses_twins = 0; /* the caller takes a POSIX lock */
+    c->uses_lock_fds = 0; /* the caller takes a POSIX lock */
     return NULL;
 }
 
-struct twin *postbag__twins_find(int fd)
+struct lock_fd *postbag__lock_fds_find(int fd)
 {
     const struct entry *e = entry_of(fd);
-    struct twin *t = e == NULL ? NULL : e->twin;
+    struct lock_fd *t = e == NULL ? NULL : e->lock_fd;
 
     if (t == NULL) {
         enter();
@@ -210,10 +211,10 @@ struct twin *postbag__twins_find(int fd)
 
 /* ---- a second copy ---- */
 
-/* Returns the twin of the -shm file that SQLite uses for the claim, or NULL. */
-static struct twin *shm_in_use(const struct claim *c)
+/* Returns the lock descriptor of the -shm file that SQLite uses for the claim, or NULL. */
+static struct lock_fd *shm_in_use(const struct claim *c)
 {
-    struct twin *t = twins;
+    struct lock_fd *t = lock_fds;
 
     while (t != NULL && (t->claim != c || !t->is_shm || users(t) == 0))
         t = t->next;
@@ -229,29 +230,29 @@ static void count_copies(struct claim *c)
 
 /* The kernel names only one lock, so another process can hide a second copy's.  Only
  * then are the descriptors counted, which takes longer. */
-static void look_for_second_copy(const struct twin *t)
+static void look_for_second_copy(const struct lock_fd *t)
 {
     struct flock any = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
     if (fcntl(t->file.fd, F_OFD_GETLK, &any) != 0 || any.l_type == F_UNLCK)
         return;
-    if (t->claim->uses_twins && any.l_pid == getpid())
+    if (t->claim->uses_lock_fds && any.l_pid == getpid())
         t->claim->has_second_copy = 1;
     count_copies(t->claim);
 }
 
-int postbag__twins_hand_over(
-    const char *real, int (*move)(struct twin *db, struct twin *shm))
+int postbag__lock_fds_hand_over(
+    const char *real, int (*move)(struct lock_fd *db, struct lock_fd *shm))
 {
-    struct twin *db = NULL;
+    struct lock_fd *db = NULL;
     int result = 0;
 
     enter();
     struct claim *c = claim_of(real, "");
-    struct twin *shm = shm_in_use(c);
+    struct lock_fd *shm = shm_in_use(c);
     /* A VFS that locks files in its own way shows no -shm file. */
-    if (c != NULL && !c->uses_twins && (shm != NULL || c->is_single))
-        db = twin_at(c, real);
+    if (c != NULL && !c->uses_lock_fds && (shm != NULL || c->is_single))
+        db = lock_fd_at(c, real);
     if (db != NULL) {
         count_copies(c);
         result = move(db, shm);
@@ -262,13 +263,13 @@ int postbag__twins_hand_over(
 
 /* ---- closing ---- */
 
-int postbag__twins_has_stale_index(const struct claim *c)
+int postbag__lock_fds_has_stale_index(const struct claim *c)
 {
     int deleted = 0;
     int present = 0;
 
     enter();
-    for (const struct twin *t = twins; t != NULL; t = t->next)
+    for (const struct lock_fd *t = lock_fds; t != NULL; t = t->next)
         if (t->claim == c && t->is_shm && users(t) > 0) {
             long links = postbag__linux_links(&t->file);
 
@@ -280,21 +281,21 @@ int postbag__twins_has_stale_index(const struct claim *c)
            postbag__linux_open_files(c->path).wal.fd >= 0;
 }
 
-/* The descriptor for which a database's twin has taken over a lock may have no entry.
+/* The descriptor for which a database's lock descriptor has taken over a lock may have no entry.
  * Its connection has the -shm file open. */
-static int is_needed(const struct twin *t)
+static int is_needed(const struct lock_fd *t)
 {
     return users(t) > 0 ||
            (t->held != 0 && !t->is_shm && shm_in_use(t->claim) != NULL);
 }
 
-/* Closes the kept descriptors of the twin's file, and the twin unless it is needed. */
-static void release(struct twin *t)
+/* Closes the kept descriptors of the lock descriptor's file, and the lock descriptor unless it is needed. */
+static void release(struct lock_fd *t)
 {
-    struct twin *_Atomic *at = &twins;
+    struct lock_fd *_Atomic *at = &lock_fds;
 
     for (struct entry *e = entries; e != NULL; e = e->next)
-        if (e->twin == t && e->is_kept) {
+        if (e->lock_fd == t && e->is_kept) {
             (void)atomic_load (&close_next)(e->fd);
             remove_entry(e);
         }
@@ -310,7 +311,7 @@ static void release(struct twin *t)
 
 static void release_deleted(void)
 {
-    for (struct twin *t = twins, *next; t != NULL; t = next) {
+    for (struct lock_fd *t = lock_fds, *next; t != NULL; t = next) {
         next = t->next;
         if (t->claim->has_second_copy && t->held == 0 &&
             postbag__linux_links(&t->file) == 0)
@@ -321,7 +322,7 @@ static void release_deleted(void)
 static void close_claimed(struct entry *e)
 {
     struct flock all = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
-    struct twin *t = e->twin;
+    struct lock_fd *t = e->lock_fd;
 
     look_for_second_copy(t);
     e->is_kept = 1;
@@ -334,11 +335,12 @@ static void close_claimed(struct entry *e)
     release_deleted();
 }
 
-int postbag__twins_close(int fd)
+int postbag__lock_fds_close(int fd)
 {
     enter();
     struct entry *e = entry_of(fd);
-    struct twin *t = e != NULL && e->twin != NULL ? e->twin : identify(fd);
+    struct lock_fd *t =
+        e != NULL && e->lock_fd != NULL ? e->lock_fd : identify(fd);
     int is_claimed = t != NULL && t != &unclaimed;
 
     if (is_claimed)
@@ -359,11 +361,11 @@ static int reopen(const char *path, int flags)
 
     enter();
     for (struct entry *e = entries; e != NULL && fd < 0; e = e->next) {
-        const struct twin *t = e->twin;
+        const struct lock_fd *t = e->lock_fd;
 
         if (t == NULL || !e->is_kept || (flags & O_EXCL) != 0 ||
             stat(path, &info) != 0 ||
-            twin_by_inode(info.st_dev, info.st_ino) != t ||
+            lock_fd_by_inode(info.st_dev, info.st_ino) != t ||
             (fcntl(e->fd, F_GETFL) & O_ACCMODE) != (flags & O_ACCMODE))
             continue;
         e->is_kept = 0;
@@ -373,7 +375,7 @@ static int reopen(const char *path, int flags)
     return fd;
 }
 
-int postbag__twins_open(const char *path, int flags, int mode)
+int postbag__lock_fds_open(const char *path, int flags, int mode)
 {
     int fd = reopen(path, flags);
 
@@ -389,7 +391,7 @@ int postbag__twins_open(const char *path, int flags, int mode)
 
 /* ---- fork ---- */
 
-static void close_in_child(const struct twin *t, int fd)
+static void close_in_child(const struct lock_fd *t, int fd)
 {
     const struct descriptor d = {fd, t->file.device, t->file.inode};
 
@@ -401,28 +403,28 @@ static void close_in_child(const struct twin *t, int fd)
  * may wait for SQLite.  Each list can be read at any moment of a change. */
 static void forget_in_child(void)
 {
-    for (const struct twin *t = twins; t != NULL; t = t->next) {
+    for (const struct lock_fd *t = lock_fds; t != NULL; t = t->next) {
         close_in_child(t, t->file.fd);
-        /* Another thread was opening this twin. */
+        /* Another thread was opening this lock descriptor. */
         for (int fd = 0; t->file.fd < 0 && fd < FD_SETSIZE; fd++)
-            if ((fcntl(fd, F_GETFL) & TWIN_MARK) != 0)
+            if ((fcntl(fd, F_GETFL) & LOCK_FD_FLAG) != 0)
                 close_in_child(t, fd);
     }
     for (struct entry *e = entries; e != NULL; e = e->next) {
-        if (e->twin != NULL && e->is_kept)
-            close_in_child(e->twin, e->fd);
+        if (e->lock_fd != NULL && e->is_kept)
+            close_in_child(e->lock_fd, e->fd);
         remove_entry(e);
     }
     for (struct claim *c = claims; c != NULL; c = c->next) {
-        c->uses_twins = 0;
+        c->uses_lock_fds = 0;
         c->is_inherited = 1;
         c->has_second_copy = 0;
     }
-    twins = NULL;
+    lock_fds = NULL;
     mutex = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
 }
 
-int postbag__twins_start(open_call *open_fd, close_call *close_fd)
+int postbag__lock_fds_start(open_call *open_fd, close_call *close_fd)
 {
     open_next = open_fd;
     close_next = close_fd;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See values.h. */
-#include "engine/values.h"
+/* See live_values.h. */
+#include "engine/live_values.h"
 
 #include <assert.h>
 
@@ -24,15 +24,15 @@ enum {
     LOG_US = 10 * 60 * 1000000
 };
 
-void postbag__values_init(struct values *v, struct sender *sender)
+void postbag__live_values_init(struct live_values *v, struct sender *sender)
 {
-    *v = (struct values){.sender = sender,
+    *v = (struct live_values){.sender = sender,
         .refusal = POSTBAG_ELINK,
         .retained_refusal = POSTBAG_ELINK,
         .due_us = INT64_MAX};
 }
 
-static void count_drop(struct values *v)
+static void count_drop(struct live_values *v)
 {
     const struct sender_context *ctx = &v->sender->ctx;
 
@@ -43,7 +43,7 @@ static void count_drop(struct values *v)
 /* ---- taking a value ---- */
 
 static int check_message(
-    const struct values *v, const struct postbag_message *m)
+    const struct live_values *v, const struct postbag_message *m)
 {
     int err = postbag__message_check(m, NULL);
 
@@ -59,7 +59,7 @@ static int check_message(
         NULL);
 }
 
-static int check_transport(struct values *v)
+static int check_transport(struct live_values *v)
 {
     const struct link *l = v->sender->ctx.link;
 
@@ -76,7 +76,7 @@ static int check_transport(struct values *v)
  * makes room, and it does so at once.  So if the queue stays full, the error becomes
  * EAGAIN, or such firmware would block until the pause ends. */
 static int enqueue(
-    struct values *v, const struct postbag_frame *frame, int64_t now_us)
+    struct live_values *v, const struct postbag_frame *frame, int64_t now_us)
 {
     int err = postbag__value_queue_add(&v->queue, frame, now_us);
     uint32_t now_ms = (uint32_t)(now_us / 1000) | 1;
@@ -91,7 +91,8 @@ static int enqueue(
     return err;
 }
 
-int postbag__values_add(struct values *v, const struct postbag_message *from)
+int postbag__live_values_add(
+    struct live_values *v, const struct postbag_message *from)
 {
     const struct sender_context *ctx = &v->sender->ctx;
     struct postbag_message m;
@@ -123,7 +124,7 @@ int postbag__values_add(struct values *v, const struct postbag_message *from)
 /* ---- the bytes in flight ---- */
 
 /* Forgets the values that were ahead of an answered message. */
-static void follow_pubacks(struct values *v)
+static void follow_pubacks(struct live_values *v)
 {
     const struct flow *f = &v->sender->flow;
 
@@ -139,7 +140,7 @@ static void follow_pubacks(struct values *v)
     }
 }
 
-static int has_room(struct values *v, uint32_t bytes, int64_t now_us)
+static int has_room(struct live_values *v, uint32_t bytes, int64_t now_us)
 {
     const struct flow *f = &v->sender->flow;
     int64_t limit = FLIGHT_BYTES;
@@ -160,7 +161,7 @@ static int has_room(struct values *v, uint32_t bytes, int64_t now_us)
 
 /* ---- sending ---- */
 
-static void drop_first(struct values *v)
+static void drop_first(struct live_values *v)
 {
     postbag__value_queue_remove(&v->queue);
     count_drop(v);
@@ -169,7 +170,7 @@ static void drop_first(struct values *v)
 /* Sends the oldest value, or drops it if it can never be sent.  Returns 0 if it must
  * wait. */
 static int send_first(
-    struct values *v, const struct postbag_frame *frame, int64_t now_us)
+    struct live_values *v, const struct postbag_frame *frame, int64_t now_us)
 {
     struct flow *f = &v->sender->flow;
     const struct link *l = f->ctx->link;
@@ -205,7 +206,7 @@ static int send_first(
 }
 
 /* Returns the error that every value gets, or OK. */
-static int refusal_now(const struct values *v)
+static int refusal_now(const struct live_values *v)
 {
     const struct sender *s = v->sender;
 
@@ -219,7 +220,7 @@ static int refusal_now(const struct values *v)
 /* Returns why the queued values must wait, as the error for a value without `retain`,
  * or OK.  A stop ends a pause once a hang-up can cut off no stored message. */
 static int reason_to_wait(
-    const struct values *v, int64_t now_us, int is_stopping)
+    const struct live_values *v, int64_t now_us, int is_stopping)
 {
     if (!postbag__link_may_send(v->sender->ctx.link))
         return POSTBAG_ELINK;
@@ -233,13 +234,13 @@ static int reason_to_wait(
  * the last pause may have exceeded the broker's rate, and each longer pause would end
  * in a larger one.  So the values leave at twice the pace at which they were added. */
 static int64_t catch_up_us(
-    const struct values *v, const struct queued_value *value)
+    const struct live_values *v, const struct queued_value *value)
 {
     return v->sent_us +
            lesser((value->added_us - v->sent_added_us) / 2, CATCH_UP_GAP_US);
 }
 
-static void send_queued(struct values *v, int64_t now_us)
+static void send_queued(struct live_values *v, int64_t now_us)
 {
     const struct queued_value *first;
 
@@ -267,7 +268,7 @@ static void send_queued(struct values *v, int64_t now_us)
     v->is_catching_up = 0;
 }
 
-void postbag__values_step(struct values *v, int is_stopping)
+void postbag__live_values_step(struct live_values *v, int is_stopping)
 {
     /* Read the clock again, because the step may have waited for the disk. */
     int64_t now_us = sender_now_us(&v->sender->ctx);
@@ -275,7 +276,7 @@ void postbag__values_step(struct values *v, int is_stopping)
 
     v->due_us = now_us < v->pause.end_us ? v->pause.end_us : INT64_MAX;
     if (refusal != POSTBAG_OK) {
-        postbag__values_refuse(v, refusal);
+        postbag__live_values_refuse(v, refusal);
         return;
     }
     int reason = reason_to_wait(v, now_us, is_stopping);
@@ -294,7 +295,7 @@ void postbag__values_step(struct values *v, int is_stopping)
     follow_pubacks(v);
 }
 
-int postbag__values_are_leaving(const struct values *v)
+int postbag__live_values_are_leaving(const struct live_values *v)
 {
     struct link *l = v->sender->ctx.link;
     int64_t now_us = sender_now_us(&v->sender->ctx);
@@ -308,7 +309,7 @@ int postbag__values_are_leaving(const struct values *v)
            postbag__transfer_is_pending(l, &taken);
 }
 
-void postbag__values_note_command(struct values *v, const char *topic)
+void postbag__live_values_note_command(struct live_values *v, const char *topic)
 {
     uint32_t hash = hash_short(topic);
 
@@ -322,7 +323,7 @@ void postbag__values_note_command(struct values *v, const char *topic)
 
 /* ---- the connection ---- */
 
-void postbag__values_link_up(struct values *v, int64_t now_us)
+void postbag__live_values_link_up(struct live_values *v, int64_t now_us)
 {
     struct link *l = v->sender->ctx.link;
 
@@ -337,8 +338,8 @@ void postbag__values_link_up(struct values *v, int64_t now_us)
     postbag__value_pause_link_up(&v->pause, l, now_us);
 }
 
-int postbag__values_link_down(
-    struct values *v, int64_t now_us, enum suspicion_end end)
+int postbag__live_values_link_down(
+    struct live_values *v, int64_t now_us, enum suspicion_end end)
 {
     struct link *l = v->sender->ctx.link;
     struct retry *r = &v->sender->retry;
@@ -348,7 +349,7 @@ int postbag__values_link_down(
     int was_up = v->is_up;
 
     v->is_up = 0;
-    postbag__values_refuse(v, POSTBAG_ELINK);
+    postbag__live_values_refuse(v, POSTBAG_ELINK);
     if (!is_hang_up || postbag__retry_expects_hang_up(r, end))
         return 0;
     int is_in_doubt = now_us < v->sender->flow.values_doubt_us;
@@ -368,7 +369,7 @@ int postbag__values_link_down(
     return is_in_doubt;
 }
 
-void postbag__values_refuse(struct values *v, int refusal)
+void postbag__live_values_refuse(struct live_values *v, int refusal)
 {
     assert(refusal != POSTBAG_OK);
     v->refusal = v->retained_refusal = refusal;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See silence.h. */
-#include "inbox/silence.h"
+/* See implicit_reply.h. */
+#include "inbox/implicit_reply.h"
 
 #include <assert.h>
 
@@ -64,9 +64,10 @@ static int ending_of_expired(struct db *db, const struct inbox_config *config,
 
 /* Reads the rows of all consumers, since one of another relay may still reply.  A done
  * row with an error was discarded or dropped. */
-int postbag__silence_find(struct db *db, const struct inbox_config *config,
-    const uint8_t *boot, const struct postbag_frame *f,
-    const struct inbox_arrival *a, unsigned *endings)
+int postbag__implicit_reply_find(struct db *db,
+    const struct inbox_config *config, const uint8_t *boot,
+    const struct postbag_frame *f, const struct inbox_arrival *a,
+    unsigned *endings)
 {
     struct stmt s;
     int is_silent = 1;
@@ -111,7 +112,7 @@ int postbag__silence_find(struct db *db, const struct inbox_config *config,
 }
 
 /* "expired" promises that nothing has run, so a mix of endings counts as failed. */
-const char *postbag__silence_headers(unsigned endings)
+const char *postbag__implicit_reply_headers(unsigned endings)
 {
     assert(endings != 0);
     if (endings == DONE || (endings & ACTED) != 0)

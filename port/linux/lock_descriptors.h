@@ -2,17 +2,17 @@
 /*
  * Keeps track of SQLite's descriptors for the databases that Postbag has claimed.
  *
- * A claimed database and its -shm file each get one more descriptor, the *twin*,
+ * A claimed database and its -shm file each get one more descriptor, the *lock descriptor*,
  * which holds SQLite's locks (lock_hook.c).  SQLite's own descriptors cannot hold
  * them.  It has several for one database, and a forked child would keep the locks
- * of a parent that was killed.  A child closes its twins at once.
+ * of a parent that was killed.  A child closes its lock descriptors at once.
  *
  * Closing any descriptor of a file drops the POSIX locks of a second copy of SQLite.
- * So once such a copy is known, SQLite's descriptors and the twins stay open, without
+ * So once such a copy is known, SQLite's descriptors and the lock descriptors stay open, without
  * locks, until their file is deleted.  SQLite gets them back when it opens the file.
  */
-#ifndef POSTBAG_LINUX_TWINS_H
-#define POSTBAG_LINUX_TWINS_H
+#ifndef POSTBAG_LINUX_LOCK_DESCRIPTORS_H
+#define POSTBAG_LINUX_LOCK_DESCRIPTORS_H
 
 #include <stdatomic.h>
 
@@ -21,21 +21,22 @@
 /* A claim lasts until the process ends. */
 struct claim {
     struct claim *next;
-    /* Set while SQLite's locks go to the twins.  Until then, it may have POSIX locks
-     * from before the claim, with which a twin's locks would conflict. */
-    atomic_int uses_twins;
+    /* Set while SQLite's locks go to the lock descriptors.  Until then, it may have POSIX locks
+     * from before the claim, with which a lock descriptor's locks would conflict. */
+    atomic_int uses_lock_fds;
     atomic_int is_single;    /* it was claimed for the VFS unix-excl */
     atomic_int is_inherited; /* by a forked child, which has yet to use it */
     int has_second_copy;
     char path[]; /* the real path */
 };
 
-struct twin {
-    struct twin *_Atomic next;
+struct lock_fd {
+    struct lock_fd *_Atomic next;
     struct claim *claim;
     struct descriptor file;
     int is_shm;
-    atomic_uint held; /* a bit for each of SQLite's locks that the twin has */
+    atomic_uint
+        held; /* a bit for each of SQLite's locks that the lock descriptor has */
 };
 
 typedef int open_call(const char *path, int flags, int mode);
@@ -43,26 +44,26 @@ typedef int close_call(int fd);
 
 /* Call this once, before all else, with the functions that SQLite has used so far.
  * Returns 0 if memory has run out. */
-int postbag__twins_start(open_call *open_fd, close_call *close_fd);
+int postbag__lock_fds_start(open_call *open_fd, close_call *close_fd);
 /* These replace the two functions inside SQLite. */
-int postbag__twins_open(const char *path, int flags, int mode);
-int postbag__twins_close(int fd);
+int postbag__lock_fds_open(const char *path, int flags, int mode);
+int postbag__lock_fds_close(int fd);
 
 /* Returns the claim on the database at the real path, or NULL without memory. */
-struct claim *postbag__twins_claim(const char *real);
+struct claim *postbag__lock_fds_claim(const char *real);
 
-/* Returns the twin for a descriptor of SQLite, valid until SQLite closes that.
- * Returns NULL if the file is not claimed, or if no twin can be opened. */
-struct twin *postbag__twins_find(int fd);
+/* Returns the lock descriptor for a descriptor of SQLite, valid until SQLite closes that.
+ * Returns NULL if the file is not claimed, or if no lock descriptor can be opened. */
+struct lock_fd *postbag__lock_fds_find(int fd);
 
 /* Returns 1 if SQLite uses a deleted -shm file with a -wal file that is still there.
  * Other processes may then have added frames that its index lacks. */
-int postbag__twins_has_stale_index(const struct claim *c);
+int postbag__lock_fds_has_stale_index(const struct claim *c);
 
-/* If the database at `real` is claimed and does not use its twins yet, calls `move`
+/* If the database at `real` is claimed and does not use its lock descriptors yet, calls `move`
  * and returns its result.  Otherwise returns 0.  The caller must have a connection
  * that has read the database.  `shm` is NULL if SQLite has shown no -shm file. */
-int postbag__twins_hand_over(
-    const char *real, int (*move)(struct twin *db, struct twin *shm));
+int postbag__lock_fds_hand_over(
+    const char *real, int (*move)(struct lock_fd *db, struct lock_fd *shm));
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See mark.h. */
-#include "inbox/mark.h"
+/* See position.h. */
+#include "inbox/position.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -64,12 +64,12 @@ static int prepare_table(struct db *db, const struct consumers *c)
 {
     int64_t before = 0;
     int64_t first = 0;
-    int err = SQL_GET(db, "SELECT " MARK_SCHEMA, SQL_TO(&before));
+    int err = SQL_GET(db, "SELECT " POSITION_SCHEMA, SQL_TO(&before));
 
     if (err == POSTBAG_OK)
         err = add_tables(db, c);
     if (err == POSTBAG_OK)
-        err = SQL_GET(db, "SELECT " MARK_SCHEMA, SQL_TO(&first));
+        err = SQL_GET(db, "SELECT " POSITION_SCHEMA, SQL_TO(&first));
     if (err == POSTBAG_OK && first == before)
         err = SQL_FIND(db,
             "SELECT 1 FROM main.inbox_run WHERE schema_version = ?1",
@@ -87,7 +87,7 @@ static int prepare_table(struct db *db, const struct consumers *c)
     if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(
-        db, "UPDATE main.inbox_run SET schema_version = " MARK_SCHEMA);
+        db, "UPDATE main.inbox_run SET schema_version = " POSITION_SCHEMA);
 }
 
 static int read_size(struct db *db, int64_t *bytes_out)
@@ -134,7 +134,7 @@ static int add_rows(struct inbox_run *r, int64_t epoch)
             "INSERT INTO main.inbox_run(rowid, dest, epoch, schema_version,"
             " arrival, consumer, filter, keeps_ids)"
             " VALUES (random() & 0xffffffffff | 0x1000000000, ?1, ?2,"
-            " " MARK_SCHEMA ", " MARK_ARRIVAL ", ?3, ?4, ?5)",
+            " " POSITION_SCHEMA ", " POSITION_ARRIVAL ", ?3, ?4, ?5)",
             SQL_TEXT(l->dest), SQL_INT(epoch), SQL_TEXT(who->name),
             SQL_TEXT(who->filter),
             SQL_INT(keeps_ids(who->identity ? who->identity : r->identity)));
@@ -184,49 +184,49 @@ int64_t postbag__run_deadline(const struct inbox_run *r)
 }
 
 /* Returns 1 if the run counts.  Otherwise `out` stays as it is. */
-static int read_mark(struct inbox_run *r, char out[MARK_SIZE])
+static int read_position(struct inbox_run *r, char out[POSITION_SIZE])
 {
     struct stmt s;
 
     if (!postbag__has_column(r->lease->db, "inbox_run", "epoch"))
         return 0;
     int found = SQL_SELECT(r->lease->db, &s,
-        "SELECT " MARK_STREAM " || " MARK_RUN " || " MARK_ARRIVAL
+        "SELECT " POSITION_STREAM " || " POSITION_RUN " || " POSITION_ARRIVAL
         ", schema_version FROM main.inbox_run WHERE rowid = ?1 AND epoch = ?2"
-        " AND schema_version = " MARK_SCHEMA,
+        " AND schema_version = " POSITION_SCHEMA,
         SQL_INT(r->number), SQL_INT(r->lease->epoch));
     if (found == 1) {
-        (void)snprintf(out, MARK_SIZE, "%s", postbag__col_string(&s, 0));
-        r->marked_schema = postbag__col_i64(&s, 1);
+        (void)snprintf(out, POSITION_SIZE, "%s", postbag__col_string(&s, 0));
+        r->reported_schema = postbag__col_i64(&s, 1);
     }
     postbag__finish(&s);
     return found;
 }
 
-void postbag__mark_make(
-    struct inbox_run *r, int64_t now_us, char out[MARK_SIZE])
+void postbag__position_make(
+    struct inbox_run *r, int64_t now_us, char out[POSITION_SIZE])
 {
     struct stmt s;
 
     out[0] = '\0';
-    r->marked_schema = 0;
+    r->reported_schema = 0;
     if (!answers_requests(r->consumers))
         return;
-    if (SQL_SELECT(r->lease->db, &s, "SELECT " MARK_STREAM) == 1)
-        (void)snprintf(out, MARK_SIZE, "%s", postbag__col_string(&s, 0));
+    if (SQL_SELECT(r->lease->db, &s, "SELECT " POSITION_STREAM) == 1)
+        (void)snprintf(out, POSITION_SIZE, "%s", postbag__col_string(&s, 0));
     postbag__finish(&s);
-    if (read_mark(r, out) != 0)
+    if (read_position(r, out) != 0)
         return;
     begin_run(r, now_us);
-    (void)read_mark(r, out);
+    (void)read_position(r, out);
 }
 
-int postbag__mark_is_outdated(const struct inbox_run *r)
+int postbag__position_is_outdated(const struct inbox_run *r)
 {
     int64_t schema = 0;
 
-    return r->marked_schema != 0 &&
+    return r->reported_schema != 0 &&
            SQL_GET(r->lease->db, "PRAGMA main.schema_version",
                SQL_TO(&schema)) == POSTBAG_OK &&
-           schema != r->marked_schema;
+           schema != r->reported_schema;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See flaw.h.  A wrong FLAW_CERTAIN would stop a program that works, so whatever is
+/* See exec_check.h.  A wrong EXEC_PROBLEM_CERTAIN would stop a program that works, so whatever is
  * not understood here counts as no flaw. */
-#include "common/flaw.h"
+#include "common/exec_check.h"
 
 #include <elf.h>
 #include <errno.h>
@@ -30,7 +30,7 @@ union head {
 };
 
 __attribute__((format(printf, 3, 4))) static void note(
-    struct flaw *f, enum flaw_kind kind, const char *format, ...)
+    struct exec_check *f, enum exec_problem kind, const char *format, ...)
 {
     va_list args;
 
@@ -75,7 +75,7 @@ static void look_up(const char *name, const char *folders, char out[PATH_MAX])
     }
 }
 
-static void check_access(struct flaw *f, const char *file)
+static void check_access(struct exec_check *f, const char *file)
 {
     struct statvfs disk;
     struct stat info;
@@ -85,15 +85,15 @@ static void check_access(struct flaw *f, const char *file)
         const char *text = strerror(errno);
 
         if (errno == ENOENT || errno == ENOTDIR)
-            note(f, FLAW_MISSING, "%s", text);
+            note(f, EXEC_PROBLEM_MISSING, "%s", text);
         else if (errno == EACCES)
-            note(f, FLAW_CERTAIN, "a folder on its path denies access");
+            note(f, EXEC_PROBLEM_CERTAIN, "a folder on its path denies access");
         else if (errno == ELOOP || errno == ENAMETOOLONG)
-            note(f, FLAW_CERTAIN, "%s", text);
+            note(f, EXEC_PROBLEM_CERTAIN, "%s", text);
     } else if (!S_ISREG(info.st_mode)) {
-        note(f, FLAW_CERTAIN, "it is not a regular file");
+        note(f, EXEC_PROBLEM_CERTAIN, "it is not a regular file");
     } else if (is_forbidden(file)) {
-        note(f, FLAW_CERTAIN, "%s",
+        note(f, EXEC_PROBLEM_CERTAIN, "%s",
             statvfs(file, &disk) == 0 && (disk.f_flag & ST_NOEXEC) != 0
                 ? "its file system is mounted with noexec"
             : (info.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) != 0
@@ -158,22 +158,22 @@ static off_t find_loader(int fd, const union head *h)
     return 0;
 }
 
-static void check_binary(struct flaw *f, int fd, const union head *h)
+static void check_binary(struct exec_check *f, int fd, const union head *h)
 {
     char loader[HEAD_BYTES + 1] = "";
 
     if (memcmp(h->text, ELFMAG, SELFMAG) != 0) {
-        note(f, FLAW_LIKELY, "it is neither a script nor a program");
+        note(f, EXEC_PROBLEM_LIKELY, "it is neither a script nor a program");
         return;
     }
     if (is_foreign(h)) {
-        note(f, FLAW_LIKELY, "it was built for another processor");
+        note(f, EXEC_PROBLEM_LIKELY, "it was built for another processor");
         return;
     }
     off_t at = find_loader(fd, h);
     if (at > 0 && pread(fd, loader, HEAD_BYTES, at) > 0 &&
         access(loader, F_OK) != 0 && errno == ENOENT)
-        note(f, FLAW_INCOMPLETE,
+        note(f, EXEC_PROBLEM_INCOMPLETE,
             "its loader %s is not installed, as if it was built for another "
             "system",
             loader);
@@ -216,11 +216,11 @@ static char *program_of_env(char *argument)
 }
 
 static int check_file(
-    struct flaw *f, const char *file, const char *folders, int depth);
+    struct exec_check *f, const char *file, const char *folders, int depth);
 
 /* NOLINTNEXTLINE(misc-no-recursion): MOST_INTERPRETERS bounds it */
 static void check_interpreter(
-    struct flaw *f, char *line, const char *folders, int depth)
+    struct exec_check *f, char *line, const char *folders, int depth)
 {
     char file[PATH_MAX];
     char cause[sizeof(f->cause)];
@@ -234,23 +234,25 @@ static void check_interpreter(
     if (name[0] == '\0')
         return;
     (void)check_file(f, name, folders, depth + 1);
-    if (f->kind == FLAW_NONE && inner != NULL) {
+    if (f->kind == EXEC_PROBLEM_NONE && inner != NULL) {
         name = inner;
         look_up(name, folders, file);
         (void)check_file(f, file, folders, depth + 1);
     }
     memcpy(cause, f->cause, sizeof(cause));
-    if (has_bad_option || (f->kind == FLAW_MISSING && strchr(name, '\r')))
-        note(f, FLAW_CERTAIN, "it has Windows line endings (CRLF)");
-    else if (f->kind == FLAW_MISSING)
-        note(f, FLAW_INCOMPLETE, "its interpreter %s is not installed", name);
-    else if (f->kind != FLAW_NONE)
+    if (has_bad_option ||
+        (f->kind == EXEC_PROBLEM_MISSING && strchr(name, '\r')))
+        note(f, EXEC_PROBLEM_CERTAIN, "it has Windows line endings (CRLF)");
+    else if (f->kind == EXEC_PROBLEM_MISSING)
+        note(f, EXEC_PROBLEM_INCOMPLETE, "its interpreter %s is not installed",
+            name);
+    else if (f->kind != EXEC_PROBLEM_NONE)
         note(f, f->kind, "its interpreter %s: %s", name, cause);
 }
 
 /* The kernel does not see the #! behind the mark, so a shell gets the script.  That
  * works only for a shell script. */
-static void check_marked(struct flaw *f, char *line)
+static void check_marked(struct exec_check *f, char *line)
 {
     char *argument;
     const char *name = split(line, &argument);
@@ -258,19 +260,20 @@ static void check_marked(struct flaw *f, char *line)
     if (is_env(name))
         name = argument;
     if (strstr(name, "sh") == NULL && strstr(argument, "sh") == NULL)
-        note(f, FLAW_CERTAIN, "it has a byte order mark (BOM) before #!");
+        note(f, EXEC_PROBLEM_CERTAIN,
+            "it has a byte order mark (BOM) before #!");
 }
 
 /* Returns 1 if the file is binary.  Like a shell, this judges by the first line. */
 /* NOLINTNEXTLINE(misc-no-recursion): MOST_INTERPRETERS bounds it */
 static int check_file(
-    struct flaw *f, const char *file, const char *folders, int depth)
+    struct exec_check *f, const char *file, const char *folders, int depth)
 {
     union head h;
     size_t len;
 
     check_access(f, file);
-    int fd = f->kind == FLAW_NONE ? read_head(file, &h, &len) : -1;
+    int fd = f->kind == EXEC_PROBLEM_NONE ? read_head(file, &h, &len) : -1;
     if (fd < 0)
         return 0;
     size_t line_len = strcspn(h.text, "\n");
@@ -291,23 +294,24 @@ static int check_file(
 
 /* ---- the interface ----------------------------------------------------- */
 
-static void check_program(struct flaw *f, const char *name, const char *folders)
+static void check_program(
+    struct exec_check *f, const char *name, const char *folders)
 {
     f->name = name;
     look_up(name, folders, f->file);
     f->is_binary = check_file(f, f->file, folders, 0);
 }
 
-void flaw_find(char *const *argv, struct flaw *out)
+void exec_check_program(char *const *argv, struct exec_check *out)
 {
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no thread adds a variable */
     const char *folders = getenv("PATH");
 
     if (folders == NULL)
         folders = "/bin:/usr/bin:/usr/local/bin";
-    *out = (struct flaw){0};
+    *out = (struct exec_check){0};
     check_program(out, argv[0], folders);
-    if (out->kind != FLAW_NONE || !is_env(argv[0]))
+    if (out->kind != EXEC_PROBLEM_NONE || !is_env(argv[0]))
         return;
     for (argv++; *argv != NULL && **argv != '-'; argv++) {
         if (strncmp(*argv, "PATH=", strlen("PATH=")) == 0)
@@ -321,7 +325,7 @@ void flaw_find(char *const *argv, struct flaw *out)
 
 /* The kernel grants a read lease only while nobody writes.  A writer that comes during
  * the lease causes a signal, so one is chosen that is ignored by default. */
-int flaw_is_being_written(const struct flaw *f)
+int exec_is_being_written(const struct exec_check *f)
 {
     struct stat info;
 

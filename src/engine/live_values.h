@@ -12,11 +12,11 @@
  * value is known to have left when the transport has nothing more to transfer, or
  * when the broker has answered a stored message that was sent after it.
  *
- * Any thread may call postbag__values_add and postbag__values_note_command.  The rest
+ * Any thread may call postbag__live_values_add and postbag__live_values_note_command.  The rest
  * runs on the engine's thread.
  */
-#ifndef POSTBAG_SRC_VALUES_H
-#define POSTBAG_SRC_VALUES_H
+#ifndef POSTBAG_SRC_LIVE_VALUES_H
+#define POSTBAG_SRC_LIVE_VALUES_H
 
 #include "engine/value_pause.h"
 #include "engine/value_queue.h"
@@ -24,7 +24,7 @@
 
 enum { ECHO_SLOTS = 64 };
 
-struct values {
+struct live_values {
     struct sender *sender;
     struct value_queue queue;
     struct value_pause pause;
@@ -56,23 +56,24 @@ struct values {
     int64_t due_us; /* when the next step is due */
 };
 
-void postbag__values_init(struct values *v, struct sender *sender);
+void postbag__live_values_init(struct live_values *v, struct sender *sender);
 /* Implements postbag_publish_live. */
-POSTBAG_CHECK int postbag__values_add(
-    struct values *v, const struct postbag_message *from);
+POSTBAG_CHECK int postbag__live_values_add(
+    struct live_values *v, const struct postbag_message *from);
 /* Sends or drops the waiting values.  Call it after the stored messages' turn. */
-void postbag__values_step(struct values *v, int is_stopping);
+void postbag__live_values_step(struct live_values *v, int is_stopping);
 /* Returns 1 if a stop should wait, because values are still on their way out. */
-int postbag__values_are_leaving(const struct values *v);
+int postbag__live_values_are_leaving(const struct live_values *v);
 /* Call for each command.  Warns once if a live value has had the same topic. */
-void postbag__values_note_command(struct values *v, const char *topic);
+void postbag__live_values_note_command(
+    struct live_values *v, const char *topic);
 
-void postbag__values_link_up(struct values *v, int64_t now_us);
+void postbag__live_values_link_up(struct live_values *v, int64_t now_us);
 /* Call when the connection has ended.  Returns 1 if a value may be the cause, so
  * that no stored message must be blamed. */
-int postbag__values_link_down(
-    struct values *v, int64_t now_us, enum suspicion_end end);
+int postbag__live_values_link_down(
+    struct live_values *v, int64_t now_us, enum suspicion_end end);
 /* Drops the waiting values, and gives new ones the error `refusal`. */
-void postbag__values_refuse(struct values *v, int refusal);
+void postbag__live_values_refuse(struct live_values *v, int refusal);
 
 #endif
