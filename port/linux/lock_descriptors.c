@@ -211,7 +211,8 @@ struct lock_fd *postbag__lock_fds_find(int fd)
 
 /* ---- a second copy ---- */
 
-/* Returns the lock descriptor of the -shm file that SQLite uses for the claim, or NULL. */
+/* Returns the lock descriptor of the -shm file that SQLite uses for the claim, or
+ * NULL. */
 static struct lock_fd *shm_in_use(const struct claim *c)
 {
     struct lock_fd *t = lock_fds;
@@ -281,15 +282,15 @@ int postbag__lock_fds_has_stale_index(const struct claim *c)
            postbag__linux_open_files(c->path).wal.fd >= 0;
 }
 
-/* The descriptor for which a database's lock descriptor has taken over a lock may have no entry.
- * Its connection has the -shm file open. */
+/* The descriptor for which a database's lock descriptor has taken over a lock may have
+ * no entry.  Its connection has the -shm file open. */
 static int is_needed(const struct lock_fd *t)
 {
     return users(t) > 0 ||
            (t->held != 0 && !t->is_shm && shm_in_use(t->claim) != NULL);
 }
 
-/* Closes the kept descriptors of the lock descriptor's file, and the lock descriptor unless it is needed. */
+/* Closes the kept descriptors of t's file, and also t unless it is needed. */
 static void release(struct lock_fd *t)
 {
     struct lock_fd *_Atomic *at = &lock_fds;

@@ -2,14 +2,15 @@
 /*
  * Keeps track of SQLite's descriptors for the databases that Postbag has claimed.
  *
- * A claimed database and its -shm file each get one more descriptor, the *lock descriptor*,
+ * A claimed database and its -shm file each get a *lock descriptor*,
  * which holds SQLite's locks (lock_hook.c).  SQLite's own descriptors cannot hold
  * them.  It has several for one database, and a forked child would keep the locks
  * of a parent that was killed.  A child closes its lock descriptors at once.
  *
  * Closing any descriptor of a file drops the POSIX locks of a second copy of SQLite.
- * So once such a copy is known, SQLite's descriptors and the lock descriptors stay open, without
- * locks, until their file is deleted.  SQLite gets them back when it opens the file.
+ * So once such a copy is known, SQLite's descriptors and the lock descriptors stay
+ * open, without locks, until their file is deleted.  SQLite gets them back when it
+ * opens the file.
  */
 #ifndef POSTBAG_LINUX_LOCK_DESCRIPTORS_H
 #define POSTBAG_LINUX_LOCK_DESCRIPTORS_H
@@ -21,8 +22,9 @@
 /* A claim lasts until the process ends. */
 struct claim {
     struct claim *next;
-    /* Set while SQLite's locks go to the lock descriptors.  Until then, it may have POSIX locks
-     * from before the claim, with which a lock descriptor's locks would conflict. */
+    /* Set while SQLite's locks go to the lock descriptors.  Until then, it may have
+     * POSIX locks from before the claim, with which a lock descriptor's locks would
+     * conflict. */
     atomic_int uses_lock_fds;
     atomic_int is_single;    /* it was claimed for the VFS unix-excl */
     atomic_int is_inherited; /* by a forked child, which has yet to use it */
@@ -60,9 +62,10 @@ struct lock_fd *postbag__lock_fds_find(int fd);
  * Other processes may then have added frames that its index lacks. */
 int postbag__lock_fds_has_stale_index(const struct claim *c);
 
-/* If the database at `real` is claimed and does not use its lock descriptors yet, calls `move`
- * and returns its result.  Otherwise returns 0.  The caller must have a connection
- * that has read the database.  `shm` is NULL if SQLite has shown no -shm file. */
+/* If the database at `real` is claimed and does not use its lock descriptors yet, calls
+ * `move` and returns its result.  Otherwise returns 0.  The caller must have a
+ * connection that has read the database.  `shm` is NULL if SQLite has shown no -shm
+ * file. */
 int postbag__lock_fds_hand_over(
     const char *real, int (*move)(struct lock_fd *db, struct lock_fd *shm));
 

@@ -4,8 +4,8 @@
  *
  * SQLite takes POSIX locks.  Those belong to the process, so they do not keep two
  * copies apart.  This hook replaces fcntl inside our copy, and takes
- * open-file-description locks on a lock descriptor (lock_descriptors.h) instead.  They conflict with every
- * POSIX lock, and survive the closing of other descriptors.
+ * open-file-description locks on a lock descriptor (lock_descriptors.h) instead.  They
+ * conflict with every POSIX lock, and survive the closing of other descriptors.
  *
  * Only the databases that Postbag has claimed are affected.  The hook is never
  * removed, because another thread may be inside it, or another hook may call it.

@@ -67,8 +67,8 @@ static struct descriptor *by_suffix(
 }
 
 /* Records `fd`, whose file has the database's name and then `suffix`, if it looks
- * like a descriptor of SQLite or a lock descriptor: open for reading and writing, and with
- * close-on-exec. */
+ * like a descriptor of SQLite or a lock descriptor: open for reading and writing, and
+ * with close-on-exec. */
 static void consider(struct open_files *f, const char *suffix, int fd)
 {
     int flags = fcntl(fd, F_GETFL);

@@ -19,8 +19,8 @@ enum {
 
 enum { NAME_BYTES = 1024 }; /* twice the longest path that SQLite allows */
 
-/* The flag that marks a lock descriptor (lock_descriptors.h), also for another copy of Postbag in the
- * process.  SQLite never sets it. */
+/* The flag by which a lock descriptor (lock_descriptors.h) is recognized, also by the
+ * Python client and by another copy of Postbag in the process.  SQLite never sets it. */
 enum { LOCK_FD_FLAG = O_APPEND };
 
 struct descriptor {

@@ -11,7 +11,7 @@
 #include "base/lesser.h"
 #include "inbox/arguments.h"
 #include "inbox/command_id.h"
-#include "inbox/withdrawal.h"
+#include "inbox/withdrawal/withdrawal.h"
 #include "postbag/inbox.h"
 #include "schema/meta_keys.h"
 

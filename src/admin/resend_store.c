@@ -3,7 +3,7 @@
 #include "admin/resend_store.h"
 
 #include "base/error.h"
-#include "inbox/run_epoch.h"
+#include "inbox/withdrawal/run_epoch.h"
 #include "outbox/fence.h"
 #include "outbox/receipt_store.h"
 #include "schema/meta_keys.h"

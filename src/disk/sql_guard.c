@@ -160,7 +160,8 @@ static int write_state(
      * measurement.  So the caller must have held the write lock since then. */
     assert(postbag__in_transaction(db));
     assert(state != GUARD_UNKNOWN);
-    /* A needless change of the schema would end the inbox's run (inbox/position.h). */
+    /* A needless change of the schema would end the inbox's run
+     * (inbox/withdrawal/position.h). */
     int found = state == space->guard
                     ? 1
                     : SQL_FIND(db, "SELECT 1 FROM sqlite_schema WHERE sql = ?1",

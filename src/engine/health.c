@@ -39,9 +39,9 @@ static void note_migration(struct health *h, int64_t now_us)
     h->schema_us = now_us + h->migration_pause_us;
 }
 
-/* The server needs a new position after a change of the schema.  This sets no timer, since
- * the engine steps every poll_ms, and it reads only after a commit.  If the firmware
- * has said that the network is gone, a message might wake its modem. */
+/* The server needs a new position after a change of the schema.  This sets no timer,
+ * since the engine steps every poll_ms, and it reads only after a commit.  If the
+ * firmware has said that the network is gone, a message might wake its modem. */
 static int needs_position(struct health *h, int64_t now_us)
 {
     const struct inbound *in = h->inbound;

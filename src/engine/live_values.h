@@ -12,8 +12,8 @@
  * value is known to have left when the transport has nothing more to transfer, or
  * when the broker has answered a stored message that was sent after it.
  *
- * Any thread may call postbag__live_values_add and postbag__live_values_note_command.  The rest
- * runs on the engine's thread.
+ * Any thread may call postbag__live_values_add and postbag__live_values_note_command.
+ * The rest runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_LIVE_VALUES_H
 #define POSTBAG_SRC_LIVE_VALUES_H

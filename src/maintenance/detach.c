@@ -8,7 +8,7 @@
 #include "base/lesser.h"
 #include "base/moment.h"
 #include "db/db.h"
-#include "inbox/run_epoch.h"
+#include "inbox/withdrawal/run_epoch.h"
 #include "outbox/fence.h"
 #include "outbox/held_store.h"
 #include "outbox/receipt_store.h"

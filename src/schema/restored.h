@@ -2,8 +2,8 @@
 /*
  * Remembers which commands were in a database that may have gone back in time.  Such a
  * command may have run after the backup, whatever its row says.  So no reply may deny
- * it (inbox/failure.h), and it does not run if it may run only once.  Commands that
- * arrive later are not affected.
+ * it (inbox/replies/failure.h), and it does not run if it may run only once.  Commands
+ * that arrive later are not affected.
  *
  * Four facts show that a database may have gone back:
  * - It is older than its witness, or comes from elsewhere (maintenance/witness.h).

@@ -58,7 +58,9 @@ BACKEND_USES = {
 # The only folder of the back end that may import each of these libraries.
 BACKEND_LIBRARIES = {"paho": "mqtt", "psycopg": "db", "sqlite3": "db"}
 CORE = r"src/(?!cli/)"
-FEATURE = re.compile(r"src/((sender|inbox)/\w+|disk)/")
+# The folders replies/ and withdrawal/ only group modules, and hide none.
+FEATURE = re.compile(
+    r"src/((sender|inbox)/(?!replies/|withdrawal/)\w+|disk)/")
 # Each entry has a pattern for the paths that it applies to, a pattern that
 # their code and #include lines must not match, and the reason to print.
 FORBIDDEN = [

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See exec_check.h.  A wrong EXEC_PROBLEM_CERTAIN would stop a program that works, so whatever is
- * not understood here counts as no flaw. */
+/* See exec_check.h.  A wrong EXEC_PROBLEM_CERTAIN would stop a program that works, so
+ * whatever is not understood here counts as no flaw. */
 #include "common/exec_check.h"
 
 #include <elf.h>

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "inbox/reply_store.h"
+#include "inbox/replies/reply_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/writer.h"
 #include "postbag/stats.h"

@@ -10,7 +10,7 @@
 #include "db/write_turn.h"
 #include "inbox/actions/actions.h"
 #include "inbox/bookmark.h"
-#include "inbox/reply_store.h"
+#include "inbox/replies/reply_store.h"
 #include "outbox/lease.h"
 #include "schema/on_demand_sql.h"
 

@@ -28,7 +28,7 @@
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 #include "inbox/pull/fetches.h"
-#include "inbox/reply_store.h"
+#include "inbox/replies/reply_store.h"
 #include "outbox/writer.h"
 #include "schema/meta_keys.h"
 

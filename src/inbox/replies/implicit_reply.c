@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* See implicit_reply.h. */
-#include "inbox/implicit_reply.h"
+#include "inbox/replies/implicit_reply.h"
 
 #include <assert.h>
 
 #include "db/db.h"
 #include "inbox/actions/actions.h"
 #include "inbox/duplicates.h"
-#include "inbox/failure.h"
 #include "inbox/fetch_record.h"
 #include "inbox/inbox_errors.h"
-#include "inbox/reply_store.h"
+#include "inbox/replies/failure.h"
+#include "inbox/replies/reply_store.h"
 
 /* ACTED is the success of a slow part with one attempt, and BEGUN a failure that may have had
  * an effect. */

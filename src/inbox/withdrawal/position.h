@@ -18,8 +18,8 @@
 /* The consumer of the server's requests. */
 #define REQUEST_CONSUMER "postbag"
 
-/* A position is STREAM-RUN-ARRIVAL.  These are the SQL for its parts.  POSITION_RUN needs a
- * row of inbox_run, and includes both hyphens. */
+/* A position is STREAM-RUN-ARRIVAL.  These are the SQL for its parts.  POSITION_RUN
+ * needs a row of inbox_run, and includes both hyphens. */
 #define POSITION_STREAM \
     "(SELECT lower(hex(substr(value, 1, 3))) FROM main.outbox_meta" \
     " WHERE key = '" META_STREAM "')"
@@ -60,7 +60,8 @@ int64_t postbag__run_deadline(const struct inbox_run *r);
  * stream if that fails, and "" if the relay answers no requests. */
 void postbag__position_make(
     struct inbox_run *r, int64_t now_us, char out[POSITION_SIZE]);
-/* Returns 1 if the schema has changed since the last position, which then proves nothing. */
+/* Returns 1 if the schema has changed since the last position, which then proves
+ * nothing. */
 int postbag__position_is_outdated(const struct inbox_run *r);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "inbox/reply_store.h"
+#include "inbox/replies/reply_store.h"
 
 #include <string.h>
 

@@ -3,9 +3,9 @@
  * Proves that a command has never arrived, and keeps it from running later.  A wrong
  * proof is far worse than none, so every doubt gives "unknown".  No step uses a clock.
  *
- * The health message has a *position* (position.h), which names a moment in the history of
- * this database.  The server notes a position before it first sends a command, so the
- * command cannot have arrived before that moment.  The proof has five steps:
+ * The health message has a *position* (position.h), which names a moment in the history
+ * of this database.  The server notes a position before it first sends a command, so
+ * the command cannot have arrived before that moment.  The proof has five steps:
  *
  * 1. This file descends from the one that gave the position.  Three tests rule out the
  *    other files:

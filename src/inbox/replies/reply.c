@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Builds a reply from its command, and puts it.  If the outbox is full, the reply
  * can be kept in table inbox_reply instead. */
-#include "inbox/reply.h"
+#include "inbox/replies/reply.h"
 
 #include <string.h>
 
@@ -10,10 +10,10 @@
 #include "base/rejection.h"
 #include "base/topicfilter.h"
 #include "db/db.h"
-#include "inbox/failure.h"
 #include "inbox/inbox_limit.h"
 #include "inbox/job_store.h"
-#include "inbox/origin_store.h"
+#include "inbox/replies/failure.h"
+#include "inbox/replies/origin_store.h"
 #include "inbox/template.h"
 #include "mqtt/service.h"
 #include "outbox/message.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See origin_store.h. */
-#include "inbox/origin_store.h"
+#include "inbox/replies/origin_store.h"
 
 #include "schema/on_demand_sql.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps a fenced relay's runs (position.h) valid.  Any engine can fence another destination's
- * relay, so this is apart from the code that only a receiving program links. */
+/* Keeps a fenced relay's runs (position.h) valid.  Any engine can fence another
+ * destination's relay, so this is apart from the code that only a receiving program
+ * links. */
 #ifndef POSTBAG_SRC_INBOX_RUN_EPOCH_H
 #define POSTBAG_SRC_INBOX_RUN_EPOCH_H
 

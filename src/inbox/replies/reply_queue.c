@@ -6,12 +6,12 @@
  * the oldest reply does not fit, this code searches the later replies for urgent
  * ones.  It remembers how far it has searched, so that it reads each row only once.
  */
-#include "inbox/reply_queue.h"
+#include "inbox/replies/reply_queue.h"
 
 #include "base/error.h"
 #include "base/utf8.h"
 #include "db/write_turn.h"
-#include "inbox/reply.h"
+#include "inbox/replies/reply.h"
 
 enum {
     BATCH_ROWS = 64,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See two_answers.h. */
-#include "inbox/two_answers.h"
+#include "inbox/replies/two_answers.h"
 
 #include "base/topicfilter.h"
 #include "base/utf8.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See run_epoch.h. */
-#include "inbox/run_epoch.h"
+#include "inbox/withdrawal/run_epoch.h"
 
 int postbag__runs_skip_epoch(struct db *db, const char *dest)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* See withdrawal.h.  Each step of the proof returns WITHDRAWAL_DONE if it holds, and
  * otherwise the verdict or an error. */
-#include "inbox/withdrawal.h"
+#include "inbox/withdrawal/withdrawal.h"
 
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #include "inbox/consumer_store.h"
 #include "inbox/identity/identity.h"
 #include "inbox/inbox_errors.h"
-#include "inbox/position.h"
+#include "inbox/withdrawal/position.h"
 
 /* This bounds the time for which a request holds the write lock. */
 enum { MOST_ARRIVALS = 10000 };

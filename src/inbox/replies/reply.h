@@ -13,7 +13,7 @@
 #define POSTBAG_SRC_REPLY_H
 
 #include "inbox/inbox_config.h"
-#include "inbox/reply_store.h"
+#include "inbox/replies/reply_store.h"
 
 /* Answers a duplicate command with the stored reply, because the sender may have
  * missed the first reply.  The reply keeps its id, but takes the response topic

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See failure.h. */
-#include "inbox/failure.h"
+#include "inbox/replies/failure.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See position.h. */
-#include "inbox/position.h"
+#include "inbox/withdrawal/position.h"
 
 #include <stdio.h>
 #include <string.h>
