@@ -15,9 +15,9 @@ struct drain {
 
 static int report_losses(struct drain *d)
 {
-    struct loss_mark before = d->p->losses;
-    struct loss_mark now;
-    int err = postbag__loss_mark_read(&d->db, d->p->config.dest, &now);
+    struct loss_summary before = d->p->losses;
+    struct loss_summary now;
+    int err = postbag__loss_summary_read(&d->db, d->p->config.dest, &now);
 
     if (err != POSTBAG_OK)
         return err;

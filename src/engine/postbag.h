@@ -15,7 +15,7 @@ struct postbag {
     const char *db_path; /* absolute; borrowed from the engine */
     /* The dropped and dead messages as of postbag_open, or as of the last check by
      * postbag_drain.  postbag_drain reports only newer losses. */
-    struct loss_mark losses;
+    struct loss_summary losses;
     struct postbag_thread *thread;
     /* An event that is never signalled.  Waiting on it is a way to sleep
      * briefly. */

@@ -3,8 +3,8 @@
 
 #include "outbox/receipt_store.h"
 
-int postbag__loss_mark_read(
-    struct db *db, const char *dest, struct loss_mark *out)
+int postbag__loss_summary_read(
+    struct db *db, const char *dest, struct loss_summary *out)
 {
     return SQL_GET(db,
         "SELECT total(n), (SELECT total(seq) FROM outbox_held"

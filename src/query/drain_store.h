@@ -7,7 +7,7 @@
 
 /* A summary of a destination's dropped and dead messages.  postbag_drain compares
  * two summaries to find out whether a message was lost in between. */
-struct loss_mark {
+struct loss_summary {
     /* The number of dropped messages.  A message that coalescing has replaced
      * does not count, since the newer message is delivered in its place. */
     int64_t dropped;
@@ -16,8 +16,8 @@ struct loss_mark {
     int64_t dead;
 };
 
-POSTBAG_CHECK int postbag__loss_mark_read(
-    struct db *db, const char *dest, struct loss_mark *out);
+POSTBAG_CHECK int postbag__loss_summary_read(
+    struct db *db, const char *dest, struct loss_summary *out);
 /* Returns 1 if a message up to this seq is unsent, held or unconfirmed, 0 if
  * none is, or an error.  Call it in a transaction. */
 POSTBAG_CHECK int postbag__has_backlog(

@@ -19,13 +19,15 @@ SENDER = """
 import contextlib, sys, time
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import commands
+from postbag_backend.worker import loop
+# The two releases have take_due in different modules.
+dispatch = getattr(loop, 'dispatch', None) or loop.commands
 db = open_database(sys.argv[1], False)
 transaction, db.transaction = db.transaction, contextlib.nullcontext
 for _ in sys.stdin:
     with contextlib.suppress(EOFError), transaction():
         began = time.monotonic()
-        due = commands.take_due(db, Topics(), 86400, True, lambda _: None)
+        due = dispatch.take_due(db, Topics(), 86400, True, lambda _: None)
         seconds = time.monotonic() - began
         raise EOFError
     print(seconds, len(due), flush=True)

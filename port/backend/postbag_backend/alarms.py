@@ -3,7 +3,8 @@
 from .db.database import Database
 from .push import state
 from .remedies import Alarm
-from .store import consumers, recovery
+from .store import consumers
+from .store.restores import recovery
 
 
 def read(db: Database) -> list[Alarm]:

@@ -160,7 +160,7 @@ static const struct series {
 } series[] = {
 #define STATUS(field, per) offsetof(struct report, status.field), OF_STATUS, per
 #define STATS(field) offsetof(struct report, state.stats.field), OF_STATS, 1
-#define STATE(field, per) offsetof(struct report, state.field), OF_STATE, per
+#define RELAY(field, per) offsetof(struct report, state.field), OF_STATE, per
 #define COMPUTED(field) offsetof(struct computed, field), OF_COMPUTED, 1
 #define ALSO NULL, NULL
 #define REASON(word) "reason=\"" #word "\""
@@ -222,15 +222,15 @@ static const struct series {
     {ALSO, REASON(refused), STATS(lost_refused)},
     {ALSO, REASON(timeout), STATS(lost_timeout)},
     {"sent_bytes_total", "Bytes sent to the broker, with TCP/IP headers", NULL,
-        STATE(bytes_sent, 1)},
+        RELAY(bytes_sent, 1)},
     {"received_bytes_total",
         "Bytes received from the broker, with TCP/IP headers", NULL,
-        STATE(bytes_received, 1)},
+        RELAY(bytes_received, 1)},
     {"last_puback_timestamp_seconds", "Time of the last successful PUBACK",
-        NULL, STATE(last_puback_ms, 1000)},
+        NULL, RELAY(last_puback_ms, 1000)},
     {"certificate_end_timestamp_seconds", "Expiry time of the certificate",
-        "whose=\"own\"", STATE(own_certificate_end_s, 1)},
-    {ALSO, "whose=\"broker\"", STATE(server_certificate_end_s, 1)},
+        "whose=\"own\"", RELAY(own_certificate_end_s, 1)},
+    {ALSO, "whose=\"broker\"", RELAY(server_certificate_end_s, 1)},
     {"inbox_accepted_total", "Commands stored", NULL, STATS(accepted)},
     {"inbox_duplicates_total",
         "Commands received again and recognized as duplicates", NULL,

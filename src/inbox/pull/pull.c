@@ -53,7 +53,7 @@ static struct inbox_now now_of(const struct postbag_writer *w)
  */
 enum { VALID_MS = 60 * 1000, CONSUMERS = 8 };
 
-struct mark {
+struct pull_bookmark {
     char consumer[65];
     /* The search starts at this arrival number.  Earlier commands wait for a
        retry, or for an older command of their key. */
@@ -67,14 +67,15 @@ struct mark {
 };
 
 struct pull_bookmarks {
-    struct mark marks[CONSUMERS];
+    struct pull_bookmark marks[CONSUMERS];
 };
 
 /* Finds or creates the consumer's mark: its search position in the inbox.  When all
  * marks are in use, a further consumer takes over the last one. */
-static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
+static struct pull_bookmark *mark_of(
+    struct pull_bookmarks *b, const char *consumer)
 {
-    struct mark *m = b->marks;
+    struct pull_bookmark *m = b->marks;
 
     for (; strcmp(m->consumer, consumer) != 0; m++)
         if (m->consumer[0] == '\0' || m == &b->marks[CONSUMERS - 1]) {
@@ -96,7 +97,7 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
  * - The inbox has so few unfinished commands that searching them all is cheap.
  * - A command waits for a missing version.  It could become due at any time, and
  *   the mark would not show that. */
-static int check_mark(struct mark *m, struct db *db,
+static int check_mark(struct pull_bookmark *m, struct db *db,
     const struct inbox_now *now, int64_t *newest_out)
 {
     struct stmt s;
@@ -134,7 +135,7 @@ static int check_mark(struct mark *m, struct db *db,
 static int select_next(struct postbag_writer *w, struct stmt *s,
     const char *consumer, const struct inbox_now *now, struct inbox_row *row)
 {
-    struct mark *m;
+    struct pull_bookmark *m;
     int64_t newest = 0;
     int is_valid;
     int found;
@@ -173,7 +174,7 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
 static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 {
     for (int i = 0; w->bookmarks != NULL && i < CONSUMERS; i++) {
-        struct mark *m = &w->bookmarks->marks[i];
+        struct pull_bookmark *m = &w->bookmarks->marks[i];
 
         m->from = lesser(m->from, arrival);
         m->version = postbag__db_data_version(&w->db);

@@ -15,7 +15,7 @@ import backend  # noqa: F401
 import rig
 import scene
 import test_page
-from postbag_backend.store import recovery
+from postbag_backend.store.restores import recovery
 from postbag_backend.remedies import PROBLEMS
 from samples import health, message, reply
 

@@ -21,7 +21,8 @@ from postbag_backend.cli import verbs
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.settings import sync
-from postbag_backend.store import commands, schema
+from postbag_backend.store import schema
+from postbag_backend.store.commands import dispatch
 from postbag_backend.web import fleet_page, gateway_page, metrics
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
@@ -73,7 +74,7 @@ class Rules:
         documents that it then sends."""
         self.receive(*publishes)
         self.settle()
-        due = commands.take_due(self.db, Topics(), 3600, True, lambda _: None)
+        due = dispatch.take_due(self.db, Topics(), 3600, True, lambda _: None)
         self.last_id = due[0].properties["id"] if due else self.last_id
         return [json.loads(each.payload)["values"] for each in due]
 
@@ -160,7 +161,7 @@ class Rules:
             self.assertEqual(self.difference()[0], cause)
         self.sent(self.report())
         self.sql("UPDATE postbag_command SET first_sent_ms = 0")
-        commands.give_up(self.db, 3600)
+        dispatch.give_up(self.db, 3600)
         self.assertEqual(self.sent(), [{"n": 1}])
         self.assertEqual(self.sql("SELECT state FROM postbag_command"),
                          ["waiting"])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Has a scenario for each condition of store/doubts.py that test_held.py and
+"""Has a scenario for each condition of doubts.py that test_held.py and
 test_doubts.py do not need. It uses a real SQLite and PostgreSQL, and mocks of
 the gateways."""
 import json
@@ -14,7 +14,7 @@ import rig
 import samples
 from postbag_backend.protocol.settings_document import COMMAND_KEY
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import commands, doubts, replies
+from postbag_backend.store.commands import dispatch, doubts, replies
 from postbag_backend.worker import prune
 from test_held import WEEK_MS, Board, Case
 from test_restores import DAY_MS, OnPostgresql, OnSqlite
@@ -187,7 +187,7 @@ class Rules(Case):
         self.call("cancel", "a", "--name=withdraw")
         self.a.join()
         with mock.patch.object(replies, "apply_kept", keep):
-            commands.settle_doubts(self.db)
+            dispatch.settle_doubts(self.db)
         self.assertEqual(self.counts(), {"unknown": 32})
         self.settle()
         self.assertEqual(self.counts(), {"answered": 32})
@@ -244,7 +244,7 @@ class Rules(Case):
         self.fail_over()
         self.insert("large")
         self.make_setting("large")
-        commands.take_due(self.db, Topics(), 3600, True, refuse)
+        dispatch.take_due(self.db, Topics(), 3600, True, refuse)
         self.insert("x")
         self.make_setting("x")
         self.pass_deadlines()
@@ -258,7 +258,7 @@ class Rules(Case):
         self.insert("old")
         self.pass_alarm()
         self.insert("repeat")
-        commands.take_due(self.db, Topics(), 3600, True, refuse)
+        dispatch.take_due(self.db, Topics(), 3600, True, refuse)
         self.assertEqual(self.counts(), {"unknown": 2})
 
     # ---- the mark for a withdrawal ----

@@ -12,7 +12,8 @@ import rig
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import breaks, commands, replies, withdrawals
+from postbag_backend.store.commands import dispatch, replies, withdrawals
+from postbag_backend.store.restores import breaks
 from samples import health, message, reply
 from test_restores import OnPostgresql, OnSqlite, Server
 
@@ -36,11 +37,11 @@ class Rules(Server):
 
     def send(self, name="x"):
         self.insert(name)
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
 
     def expire(self):
         self.sql("UPDATE postbag_command SET expires_ms = 0")
-        commands.give_up(self.db, 3600)
+        dispatch.give_up(self.db, 3600)
 
     def requests(self):
         withdrawals.ask(self.db, Topics())
@@ -66,20 +67,20 @@ class Rules(Server):
         """The backup has the command, but not its send."""
         self.insert()
         self.copy("live", "backup")
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.copy("backup", "live")
 
     # ---- after a restore ----
 
     def test_resend_does_not_wait_behind_withdrawals(self):
-        for number in range(2 * commands.IN_FLIGHT):
+        for number in range(2 * dispatch.IN_FLIGHT):
             self.sql("INSERT INTO postbag_request(id, gateway, name, payload)"
                      " VALUES (?, 'a', 'withdraw', ?)", f"w{number}", b"{}")
         self.sql("INSERT INTO postbag_request(id, gateway, name, payload)"
                  " VALUES ('r', 'a', 'resend', ?)", b"{}")
         self.assertEqual(
             [each.topic.rpartition("/")[2] for each in self.due()],
-            ["resend"] + ["withdraw"] * (commands.IN_FLIGHT - 1))
+            ["resend"] + ["withdraw"] * (dispatch.IN_FLIGHT - 1))
 
     def test_command_from_a_backup_does_not_end_as_never_sent(self):
         self.restore_unsent()
@@ -110,7 +111,7 @@ class Rules(Server):
     def test_command_from_a_backup_keeps_the_mark_of_that_time(self):
         self.restore_unsent()
         self.report(LATER)
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.expire()
         self.assertEqual(self.marks(), [FIRST])
 
@@ -128,7 +129,7 @@ class Rules(Server):
         self.call("cancel", "a", "x")
         self.assert_state("unknown")
         self.sql("UPDATE postbag_command SET state = 'waiting'")
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.expire()
         self.assertEqual(self.requests(), [])
 
@@ -142,7 +143,7 @@ class Rules(Server):
             self.sql("SELECT * FROM postbag_command ORDER BY number"), before)
         self.sql("DELETE FROM postbag_command WHERE id = 'deleted'"
                  " AND sends = 0")
-        self.assertEqual([each.topic for each in self.due(commands.QUEUE)],
+        self.assertEqual([each.topic for each in self.due(dispatch.QUEUE)],
                          ["gw/a/cmd/x"])
         self.assert_state("rejected", "cannot be sent", "bad/#")
         self.assertEqual(self.requests(), [])
@@ -174,7 +175,7 @@ class Rules(Server):
         self.report(LATER)
         self.assertEqual(self.requests(), [])
         self.sql("UPDATE postbag_command SET resend_ms = 0")
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.expire()
         request, = self.requests()
         self.assertEqual(
@@ -299,7 +300,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
         self.assertIn("A worker will set the state of 2",
                       self.call("cancel", "a", "--all"))
         self.assert_state("waiting")
-        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assertEqual(self.due(dispatch.QUEUE), [])
         self.assert_state("unknown", "sent before a restore")
         self.assert_state("unknown", "may be missing", name="y")
 

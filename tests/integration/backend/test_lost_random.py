@@ -14,7 +14,7 @@ import time
 
 import rig
 import stalls
-from postbag_backend.store.doubts import WEEK_MS
+from postbag_backend.store.commands.doubts import WEEK_MS
 from stalls import WITHDRAWN, Mode
 
 ROUNDS = 40 if rig.PROVE else 12 if rig.FULL else 3

@@ -9,7 +9,7 @@ import backend  # noqa: F401
 import rig
 import scene
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import commands, withdrawals
+from postbag_backend.store.commands import dispatch, withdrawals
 from postbag_backend.web import command_page
 from samples import health, message, reply
 from test_page import words
@@ -30,11 +30,11 @@ class Stories(Server):
 
     def send(self, name="x"):
         self.insert(name)
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
 
     def expire(self):
         self.sql("UPDATE postbag_command SET expires_ms = 1")
-        commands.give_up(self.db, 3600)
+        dispatch.give_up(self.db, 3600)
 
     def ask(self):
         withdrawals.ask(self.db, Topics())
@@ -104,7 +104,7 @@ class Stories(Server):
     def test_no_verdict_is_promised_for_a_gateway_that_gives_none(self):
         self.receive(message(1, gateway="b"))
         self.insert(gateway="b")
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.expire()
         self.assert_says("expect no verdict")
 
@@ -123,7 +123,7 @@ class Stories(Server):
     def test_command_that_was_created_too_late_says_so(self):
         self.sql("INSERT INTO postbag_command(id, gateway, name, expires_ms)"
                  " VALUES ('x', 'a', 'unlock', 1000000000000)")
-        commands.give_up(self.db, 3600)
+        dispatch.give_up(self.db, 3600)
         self.assert_says("deadline had already passed when it was created")
 
     def test_unsent_command_has_not_run_unless_a_restore_can_hide_it(self):

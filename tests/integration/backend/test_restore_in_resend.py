@@ -8,7 +8,7 @@ import faultproxy
 import rig
 import stalls
 from mqttwire import PUBACK, PUBLISH, Reader, packet
-from postbag_backend.store import commands
+from postbag_backend.store.commands import dispatch
 
 STUCK = "stuck reading"
 
@@ -72,7 +72,7 @@ class Sqlite(stalls.Case):
                                    " WHERE NOT online"), "the last will")
         self.open_door(500)
         self.wait(lambda: self.outcome("x")[0] != "waiting", "the deadline")
-        commands.settle_doubts(self.db)
+        dispatch.settle_doubts(self.db)
         self.assertIn("x", self.ran())
         self.assertEqual(self.outcome("x")[0], "unknown")
 

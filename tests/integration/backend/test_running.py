@@ -7,7 +7,7 @@ import unittest
 import backend  # noqa: F401
 import rig
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import commands, withdrawals
+from postbag_backend.store.commands import dispatch, withdrawals
 from postbag_backend.web import fleet_page, metrics
 from postbag_backend.worker import prune
 from samples import health, message, reply
@@ -26,9 +26,9 @@ class Rules(Server):
     def outlast(self, name: str, answer: object, *before: object) -> None:
         """The gateway sends `before`, and then answers the withdrawal."""
         self.call("send", "a", name, "--key", name, "--id", name, "--ttl=1h")
-        self.assertEqual(len(self.due(commands.QUEUE)), 1)
+        self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.sql("UPDATE postbag_command SET expires_ms = 1")
-        commands.give_up(self.db, 3600)
+        dispatch.give_up(self.db, 3600)
         withdrawals.ask(self.db, Topics())
         request, = self.due()
         self.receive(*before)

@@ -13,7 +13,8 @@ import backend
 import rig
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import recovery, schema
+from postbag_backend.store import schema
+from postbag_backend.store.restores import recovery
 from postbag_backend.worker.heartbeat import Heartbeat
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer

@@ -18,7 +18,7 @@ from postbag_backend import Message, UntrustedMessage, send_command
 from postbag_backend.model import Error, Publish
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import commands
+from postbag_backend.store.commands import dispatch
 from postbag_backend.testing import Command, deliver
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
@@ -99,13 +99,13 @@ class Rules(Verbs):
 
     def test_late_message_causes_a_command_that_is_never_sent(self) -> None:
         self.handle(unlock, health(), message(1, time=in_seconds(-31)))
-        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assertEqual(self.due(dispatch.QUEUE), [])
         self.assertEqual(self.states("commands"), ["expired"])
 
     def test_time_by_the_servers_clock_is_trusted(self) -> None:
         self.handle(unlock, health(), message(1, time=in_seconds(-31),
                                               timequality="server"))
-        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assertEqual(self.due(dispatch.QUEUE), [])
         self.assertEqual(self.states("commands"), ["expired"])
 
     def test_untrusted_message_causes_no_command(self) -> None:
@@ -164,7 +164,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
                 ("done", ""), ("rejected", "the lock is jammed"),
                 ("failed", "its work had begun")), 1):
             pay(seq, reference)
-            sent, = self.due(commands.QUEUE)
+            sent, = self.due(dispatch.QUEUE)
             self.assertEqual((sent.topic, sent.properties["partitionkey"]),
                              ("gw/a/cmd/unlock", "unlock"))
             self.handle(example["handle"], reply(
@@ -172,7 +172,7 @@ class Postgresql(OnPostgresql, Rules, unittest.TestCase):
         pay(4, "late", age_s=60)
         pay(5, "done")
         pay(6, "future", age_s=-3600)
-        self.assertEqual(self.due(commands.QUEUE), [])
+        self.assertEqual(self.due(dispatch.QUEUE), [])
         self.assertEqual(self.states("commands"),
                          ["answered", "rejected", "unknown", "expired"])
         provider = mock.Mock()

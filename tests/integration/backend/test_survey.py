@@ -13,7 +13,7 @@ import mqttwire
 import rig
 import workers
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import commands
+from postbag_backend.store.commands import dispatch
 from postbag_backend.worker import prune, survey
 from samples import bare, health, message
 from test_tables import Tables
@@ -88,7 +88,7 @@ class Rules(Tables):
         """Lets each resend be due, and returns the sends by gateway."""
         for _ in range(6):
             self.sql("UPDATE postbag_command SET resend_ms = 0")
-            commands.take_due(self.db, Topics(), 3600, True, lambda _: None)
+            dispatch.take_due(self.db, Topics(), 3600, True, lambda _: None)
         return dict(self.sql("SELECT gateway, sends FROM postbag_command"))
 
     def test_silence_holds_back_commands_only_if_reports_are_missing(self):

@@ -8,7 +8,7 @@ from itertools import permutations
 
 import backend  # noqa: F401
 import rig
-from postbag_backend.store import commands, withdrawals
+from postbag_backend.store.commands import dispatch, withdrawals
 from postbag_backend.worker import prune
 from test_held import Board, Case
 from test_restores import HOUR_MS, OnPostgresql, OnSqlite
@@ -44,7 +44,7 @@ class Rules(Case):
         self.assertEqual(self.counts(), {"unknown": 3})
 
         def have_expired() -> bool:
-            commands.give_up(self.db, 3600)  # The broker may be down too.
+            dispatch.give_up(self.db, 3600)  # The broker may be down too.
             return bool(self.counts()["expired"] == 2)
         rig.wait_for(have_expired, "the cancelled commands expire")
         self.assertEqual(self.state("later"), "unknown")

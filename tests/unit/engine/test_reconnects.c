@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how often the engine tries to connect during an outage, and how one of its
  * two connections follows the other. */
-#include "state_file_keys.h"
+#include "live_values.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 

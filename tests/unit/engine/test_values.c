@@ -2,7 +2,7 @@
 /* Tests postbag_publish_live: its results, and how values share the link with stored
  * messages. */
 #include "base/state_path.h"
-#include "state_file_keys.h"
+#include "live_values.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 

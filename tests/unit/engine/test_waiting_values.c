@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests retained live values that wait for a SUBACK, or for the end of a pause. */
-#include "state_file_keys.h"
+#include "live_values.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct engine_fixture *d, name)
 

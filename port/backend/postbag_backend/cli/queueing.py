@@ -14,8 +14,8 @@ from ..model import Error
 from ..protocol.settings_document import FLEET
 from ..protocol.topics import MAX_NAME_LENGTH
 from ..report import plural, safe
-from ..store.commands import MAY_LISTEN, Queue
-from ..store.listing import FLEET_MARK, Selection
+from ..store.commands.dispatch import MAY_LISTEN, Queue
+from ..store.commands.listing import FLEET_MARK, Selection
 
 EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
               "waiting": 6}

@@ -7,11 +7,11 @@ from dataclasses import fields, replace
 from ..db.database import Database, Row, json_array
 from ..protocol.settings_document import (COLUMNS, COMMAND_KEY, COMMAND_NAME,
                                           FLEET, MAX_REPORT_BYTES, Document)
-from ..store import commands
+from ..store.commands import dispatch
 from .state import Command, State
 
 # No more are queued in one period than can be sent in it.
-STEP = commands.STEP_COMMANDS
+STEP = dispatch.STEP_COMMANDS
 STATE = [each.name for each in fields(State)]
 TAKE_EVENTS = f"""
 DELETE FROM postbag_setting_event WHERE number IN (SELECT number
@@ -21,7 +21,7 @@ RETURNING number, gateway, report, command"""
 # A gateway that reports may have lost its inbox, so the long delays end.
 HASTEN = f"""
 UPDATE postbag_command SET resend_ms = last_sent_ms
-  + {commands.FIRST_RESEND_MS}
+  + {dispatch.FIRST_RESEND_MS}
 WHERE number IN (SELECT number FROM postbag_command
   WHERE id {{among}} AND state = 'waiting' AND sends > 1 {{skip_locked}})"""
 log = logging.getLogger(__name__)

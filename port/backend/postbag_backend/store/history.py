@@ -16,7 +16,7 @@ from typing import NamedTuple
 from ..db.database import Database, Row
 from ..model import DEFAULT_CONSUMER, Message
 from . import message_index, messages
-from .listing import STATES
+from .commands.listing import STATES
 from .overview import Record
 from .words import Words
 

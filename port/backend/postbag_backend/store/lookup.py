@@ -15,7 +15,7 @@ from ..db.database import Database, Row, json_array
 from ..db.sqlite import Sqlite
 from ..model import DEFAULT_CONSUMER, Message
 from . import history, ids, messages
-from .listing import FLEET_MARK
+from .commands.listing import FLEET_MARK
 from .messages import SOURCE
 from .overview import Record
 from .words import Words, escaped, fold, is_unusual

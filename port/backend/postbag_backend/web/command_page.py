@@ -2,7 +2,8 @@
 """The page of one command."""
 from ..db.database import Database
 from ..report import plural
-from ..store import command_facts, history
+from ..store import history
+from ..store.commands import command_facts
 from . import frame, story
 from .layout import (badge, command_link, facts, foreign, gateway_link,
                      identifier, name, titled)

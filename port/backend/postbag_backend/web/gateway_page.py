@@ -7,7 +7,8 @@ from ..db.database import Database
 from ..model import Message
 from ..report import loss, span
 from ..settings import verbs as settings
-from ..store import command_facts, history, messages
+from ..store import history, messages
+from ..store.commands import command_facts
 from ..store.overview import Record
 from . import frame, layout, lists, problems, queries
 from .layout import badge, facts, foreign, links, section, severity, titled

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """The pages that list a gateway's messages, and commands."""
 from ..db.database import Database
-from ..store import command_facts, history, listing, lookup
+from ..store import history, lookup
+from ..store.commands import command_facts, listing
 from . import absence, filters, frame, lists, queries
 from .layout import gateway_link, links, tabs
 from .markup import Html, join, tag, url

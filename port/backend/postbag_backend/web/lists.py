@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The tables of messages and of commands."""
-from ..store.command_facts import Facts
+from ..store.commands.command_facts import Facts
 from ..store.history import Found
 from ..store.overview import Record
 from . import story

@@ -2,7 +2,8 @@
 """The page of one message: whether it has arrived, and what became of it."""
 from ..db.database import Database, json_array
 from ..sending import command_id
-from ..store import command_facts, history, lookup, messages
+from ..store import history, lookup, messages
+from ..store.commands import command_facts
 from ..store.overview import Record
 from . import absence, filters, frame, lists, queries
 from .layout import (badge, command_link, error_text, facts, foreign,

@@ -2,8 +2,9 @@
 """Reads single facts about a gateway. Call these inside a transaction."""
 from ..db.database import Database
 from ..protocol import control
-from ..store import losses, status_view
+from ..store import status_view
 from ..store.overview import COLUMNS, JOIN_SETTINGS, SETTINGS, Record
+from ..store.restores import losses
 
 ROWS = 50
 PRESENCE = ("online", "contact_ms", "message_ms", "reported_ms", "health")

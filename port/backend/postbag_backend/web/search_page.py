@@ -4,7 +4,8 @@ import re
 
 from .. import remedies
 from ..db.database import Database
-from ..store import command_facts, listing, lookup, overview
+from ..store import lookup, overview
+from ..store.commands import command_facts, listing
 from ..store.words import Words
 from . import frame, gateway_list, lists, problems
 from .layout import gateway_link, identifier, links, section, titled

@@ -7,7 +7,7 @@ only a command that is `expired` or `rejected` has certainly not run.
 from dataclasses import dataclass, replace
 
 from ..report import plural
-from ..store.command_facts import Facts
+from ..store.commands.command_facts import Facts
 from .frame import Situation
 from .layout import command_link, identifier, name
 from .markup import Html, exact_time, join, prose

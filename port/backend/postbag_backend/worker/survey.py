@@ -15,8 +15,8 @@ from collections import deque
 from ..db.database import Database
 from ..model import Arrival, Health
 from ..mqtt import broker
+from ..protocol.command import NOT_MQTT
 from ..protocol.topics import Topics
-from ..store.commands import NOT_MQTT
 
 STEP_GATEWAYS = 96
 # RabbitMQ delivers no message while it stores subscriptions. So a step shrinks

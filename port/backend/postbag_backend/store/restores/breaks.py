@@ -7,8 +7,8 @@ machine can, so a long period without a heartbeat is a break too.
 import logging
 import zlib
 
-from ..db.database import Database, Unavailable
-from . import doubts, withdrawals
+from ...db.database import Database, Unavailable
+from ..commands import doubts, withdrawals
 
 RESTART_MS = 2000
 OUTAGE_MS = 600_000

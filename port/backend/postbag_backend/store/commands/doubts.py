@@ -29,8 +29,8 @@ predecessor may have run.
 """
 from collections.abc import Iterable
 
-from ..db.database import Database, json_array
-from ..protocol import settings_document
+from ...db.database import Database, json_array
+from ...protocol import settings_document
 from .deadlines import NEVER
 
 DAY_MS = 86_400_000

@@ -8,10 +8,12 @@ docs/backend/tour.md has the table of a resend's states.
 import json
 import secrets
 
-from ..db.database import Database, json_array
-from ..protocol import control, remote
-from ..remedies import Alarm
-from . import behind, breaks, commands, losses, settings_events
+from ...db.database import Database, json_array
+from ...protocol import control, remote
+from ...remedies import Alarm
+from .. import behind, settings_events
+from ..commands import dispatch
+from . import breaks, losses
 
 STEP_GATEWAYS = 100  # asked in each step, while the workers keep up
 SILENT_MS = 60_000  # without a reply to the request
@@ -40,7 +42,7 @@ INSERT INTO postbag_resend(gateway, since_ms) SELECT name, backup_ms
 FROM postbag_gateway AS g, {STANDING} AND {IS_ASKABLE}
   AND number > (SELECT max(number) FROM postbag_gateway) - ?
 ON CONFLICT DO NOTHING"""
-# The second column says whether the marks may have missed a loss.
+# The second column says whether receipt_progress.py may have missed a loss.
 FINISHED = f"""
 SELECT name, passed_ms >= coalesce((SELECT backup_ms FROM {STANDING}),
     r.since_ms) OR {HAS_SEVERAL_CONSUMERS},
@@ -72,7 +74,7 @@ WHERE EXISTS (SELECT 1 FROM postbag_break, postbag_recovery
 def start(db: Database) -> int:
     """Makes each gateway due that has not resent, or has a new loss. After a
     break, all are due. Returns the backup's last heartbeat."""
-    commands.lock(db)
+    dispatch.lock(db)
     (has_break, last_ms, standing_ms, now_ms), = db.run(
         f"SELECT {breaks.UNRECOVERED}, {breaks.LAST},"
         f" (SELECT backup_ms FROM {STANDING}), {{now}}")

@@ -2,9 +2,9 @@
 """Selects, counts and lists commands or requests."""
 from dataclasses import dataclass, replace
 
-from ..db.database import Database, Row
-from .commands import Queue
-from .overview import Record
+from ...db.database import Database, Row
+from ..overview import Record
+from .dispatch import Queue
 
 STATES = ("waiting", "answered", "rejected", "expired", "unknown")
 COLUMNS = ("gateway", "name", "state", "created_ms", "sends", "detail", "id")

@@ -7,13 +7,13 @@ of a deleted command that may have run.
 """
 from collections.abc import Iterable
 
-from ..db.database import Database, json_array
-from ..db.sqlite import Sqlite
-from ..model import Message
-from ..protocol import control, settings_document
-from ..protocol.topics import Topics
+from ...db.database import Database, json_array
+from ...db.sqlite import Sqlite
+from ...model import Message
+from ...protocol import control, settings_document
+from ...protocol.topics import Topics
+from ..triggers import Trigger
 from . import doubts, verdicts, withdrawals
-from .triggers import Trigger
 from .verdicts import Verdict
 
 MAX_ID_LENGTH = 63  # in postbag_command

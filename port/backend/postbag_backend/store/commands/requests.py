@@ -5,10 +5,11 @@ Neither a request nor its reply reaches a handler, postbag_message or `push`.
 """
 from collections.abc import Iterable
 
-from ..db.database import Database
-from ..model import Arrival, Message, printable
-from ..protocol import control, remote
-from . import commands, marks, recovery, verdicts, withdrawals
+from ...db.database import Database
+from ...model import Arrival, Message, printable
+from ...protocol import control, remote
+from ..restores import receipt_progress, recovery
+from . import dispatch, verdicts, withdrawals
 
 
 def note_replies(db: Database, arrivals: Iterable[Arrival]) -> None:
@@ -52,14 +53,14 @@ def _note_answer(db: Database, name: str, payload: bytes,
                              control.members(payload).get("since_ms", 0))
     parts = control.SEQUENCE.fullmatch(reply.attributes.get("sequence", ""))
     if parts and int(parts[2]) <= control.MAX_INTEGER:
-        recovery.note_reply(db, gateway, parts[1][:marks.OUTBOX_DIGITS],
-                            int(parts[2]))
+        outbox = parts[1][:receipt_progress.OUTBOX_DIGITS]
+        recovery.note_reply(db, gateway, outbox, int(parts[2]))
 
 
 # No request waits for another. A repeated `resend` is harmless, so
 # --resend-for does not end it. Every gateway can read the structured form.
 # A restore can cause thousands of withdrawals, which must not delay `recover`.
-QUEUE = commands.Queue(
+QUEUE = dispatch.Queue(
     noun="request", key="c.id", first_sent="CAST(NULL AS bigint)",
     needs_structured="mqtt5 IS NOT true",
     envelope=f"'application/json', '{remote.KEY}', NULL, NULL",

@@ -15,10 +15,10 @@ and none replaces a higher one:
 """
 from typing import NamedTuple
 
-from ..db.database import Database
-from ..model import Message, printable
-from ..protocol import settings_document
-from ..protocol.topics import Topics
+from ...db.database import Database
+from ...model import Message, printable
+from ...protocol import settings_document
+from ...protocol.topics import Topics
 
 DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
                 "expired": "expired"}

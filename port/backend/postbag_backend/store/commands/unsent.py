@@ -13,7 +13,7 @@ rule applies. Any other outcome of the question changes nothing.
 """
 from collections.abc import Iterable
 
-from ..db.database import Database, json_array
+from ...db.database import Database, json_array
 from . import doubts
 from .deadlines import NEVER
 from .doubts import ALARM, DEADLINE, IS_REPEAT, STEP_COMMANDS

@@ -8,7 +8,7 @@ CREATE TABLE postbag_break(
 -- PostgreSQL empties this in a standby, in a base backup and after a crash.
 CREATE {unlogged} TABLE postbag_seal(one integer PRIMARY KEY, seal text);
 
--- marks.py describes the columns. `forget` leaves the row.
+-- receipt_progress.py describes the columns. `forget` leaves the row.
 CREATE TABLE postbag_mark(
   gateway text NOT NULL,
   outbox text NOT NULL,

@@ -5,7 +5,7 @@ An action may outlast its deadline, which only limits its start. The gateway
 then answers the withdrawal that the action is running. That is healthy, so the
 command raises no warning for a day.
 """
-from ..db.database import Database
+from ...db.database import Database
 from .doubts import DAY_MS
 
 # Whatever settles the command again also ends this, even in a worker that does

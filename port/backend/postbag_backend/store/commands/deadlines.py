@@ -8,9 +8,9 @@ says, which a restore can reset.
 import contextlib
 from collections.abc import Iterable
 
-from ..db.database import Database, json_array
-from ..model import Error
-from .triggers import Trigger
+from ...db.database import Database, json_array
+from ...model import Error
+from ..triggers import Trigger
 
 NEVER = 2**62  # stands for NULL
 OLD = f"coalesce(OLD.expires_ms, {NEVER})"

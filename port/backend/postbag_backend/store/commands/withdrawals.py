@@ -3,7 +3,7 @@
 
 `sends = 0` proves that, unless doubts.py has a reason. Otherwise the gateway
 is asked to withdraw the `unknown` command. Its proof, in
-src/inbox/withdrawal/withdrawal.h, covers the time since a *mark* of its inbox. So a
+src/inbox/withdrawal/, covers the time since a *mark* of its inbox. So a
 command's mark must be older than each of its sends, and is never replaced.
 """
 import json
@@ -11,10 +11,10 @@ import secrets
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from ..db.database import Database, Row, json_array
-from ..model import Arrival, Health, Message
-from ..protocol import control, remote
-from ..protocol.topics import Topics
+from ...db.database import Database, Row, json_array
+from ...model import Arrival, Health, Message
+from ...protocol import control, remote
+from ...protocol.topics import Topics
 from . import doubts, running, unsent
 from .doubts import VOID
 

@@ -1,22 +1,17 @@
 # SPDX-License-Identifier: MIT
 """Decides when a command is sent, and when its resends end."""
-import json
 import random
-import re
 import time
 from collections.abc import Callable
 from dataclasses import astuple, dataclass
-from datetime import UTC, datetime, timedelta
 
-from ..db.database import Database, Row, json_array
-from ..model import Command, Publish
-from ..protocol import structured
-from ..protocol.topics import Topics
-from . import breaks, doubts, replies, unsent, withdrawals
+from ...db.database import Database, Row, json_array
+from ...model import Command, Publish
+from ...protocol.command import encode
+from ...protocol.topics import Topics
+from ..restores import breaks
+from . import doubts, replies, unsent, withdrawals
 
-SOURCE = "postbag-backend"
-SHARED_KEY = SOURCE  # on the wire, for the commands without a key
-DEFAULT_MAX_BYTES = 65536  # the gateways' default max_payload
 FIRST_RESEND_MS = 5000
 # The broker can lose a command for a gateway that has nothing to say. Each
 # send beyond these needs a sign of life.
@@ -26,22 +21,12 @@ SENDS_WITHOUT_CONTACT = 4
 IN_FLIGHT = 16
 # With their resends, these fit mosquitto's default queue of 1,000 messages.
 COMMANDS_WITHOUT_CONTACT = 128
-MAX_LEVELS = 200  # mosquitto disconnects a client for a deeper topic
 STEP_COMMANDS = 200
 STEP_CANDIDATES = 5 * STEP_COMMANDS
 STEP_BYTES = 4 * 1024 * 1024
 ENDED = "id, state, sends, detail"
 NO_GATEWAY = ("cannot be sent: a gateway's name is not *, and has no +, # or"
               " /; insert a row for each gateway, or use `send '*'`")
-# The envelope has these, or the gateway or the worker acts on them.
-RESERVED = {"specversion", "id", "source", "type", "sequence", "partitionkey",
-            "keyversion", "replay", "datacontenttype", "data", "data_base64",
-            "expirytime", "responsetopic", "correlationdata",
-            "correlationdatahex"}
-MAX_HEADERS_LENGTH = 4096
-# Brokers may disconnect for these characters, and paho refuses U+FEFF.
-NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
-    chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
 
 # The first part needs no gateway's row, so SQLite tests it before the join.
 IS_DUE = f"""((sends = 0 OR resend_ms <= {{now}})
@@ -187,7 +172,8 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
                     number, *limits):
                 publish = None
                 try:
-                    publish = _encode(topics, queue, binary, limits[0], *row)
+                    publish = encode(topics, queue.subtopic or topics.commands,
+                                     binary, limits[0], *row)
                     check(publish)
                 except (TypeError, ValueError) as error:
                     _note_unsendable(db, queue, number, error,
@@ -202,24 +188,6 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
         if first:
             withdrawals.record(db, first, is_sent=True)
     return due
-
-
-def parse_headers(text: str | None) -> dict[str, str]:
-    """Raises ValueError unless a command can carry these headers."""
-    if text is None:
-        return {}
-    if len(text) > MAX_HEADERS_LENGTH:
-        raise ValueError(f"its headers exceed {MAX_HEADERS_LENGTH} characters")
-    try:
-        headers = json.loads(text)
-    except (ValueError, RecursionError):
-        headers = None
-    if not (isinstance(headers, dict) and all(
-            name and isinstance(headers[name], str) for name in headers)):
-        raise ValueError("its headers are not a JSON object of named strings")
-    if reserved := RESERVED & headers.keys():
-        raise ValueError(f"the header {min(reserved)} is reserved")
-    return headers
 
 
 def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:
@@ -332,45 +300,3 @@ def _note_unsendable(db: Database, queue: Queue, number: int, error: Exception,
         f"cannot be sent: {error}", number)
     if ids := _unknown_unsent(ended):
         withdrawals.record(db, ids, is_sent=False)
-
-
-def _encode(topics: Topics, queue: Queue, binary: bool, now_ms: int,
-            command_id: str, gateway: str, name: str, payload: bytes,
-            expires_ms: int | None, content_type: str | None, key: str | None,
-            version: int | None, headers: str | None) -> Publish:
-    # A cancelled command can still wait in the inbox, where only a shared key
-    # keeps it ahead. Two kinds keep their name as the key. A version replaces
-    # the older ones of its key. In the structured form, the key is content, so
-    # a repeat would conflict with what an earlier release has sent.
-    if binary and not key and version is None:
-        key = SHARED_KEY
-    attributes = {"specversion": "1.0", "id": command_id, "source": SOURCE,
-                  "type": "postbag.command", "partitionkey": key or name,
-                  "responsetopic": topics.join(gateway, topics.replies),
-                  **parse_headers(headers)}
-    expires = None
-    if version is not None:
-        if not isinstance(version, int):
-            raise ValueError("its version is not an integer")
-        attributes["keyversion"] = str(version)
-    if content_type is not None:
-        attributes["datacontenttype"] = content_type
-    if expires_ms is not None:
-        end = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(
-            milliseconds=expires_ms)
-        attributes["expirytime"] = end.isoformat(timespec="milliseconds")
-        expires = time.monotonic() + (expires_ms - now_ms) / 1000
-    if not all(isinstance(text, str) for text in (name, *attributes.values())):
-        raise ValueError("id, name, key and content_type must be UTF-8 text")
-    if "+" in name or "#" in name:
-        raise ValueError("its name has a wildcard")
-    if bad := NOT_MQTT.search(
-            "".join((name, *attributes, *attributes.values()))):
-        raise ValueError(f"MQTT forbids the character {bad[0]!a}")
-    topic = topics.join(gateway, (queue.subtopic or topics.commands) + name)
-    if topic.count("/") >= MAX_LEVELS:
-        raise ValueError(f"its topic has more than {MAX_LEVELS} levels")
-    if binary:
-        return Publish(topic, payload, attributes, expires=expires)
-    return Publish(topic, structured.encode(attributes, payload),
-                   expires=expires)

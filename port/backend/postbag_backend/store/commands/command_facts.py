@@ -3,11 +3,12 @@
 import json
 from dataclasses import dataclass
 
-from ..db.database import Database, json_array
-from ..protocol import control, remote, settings_document
-from . import deadlines, doubts, history, unsent
-from .commands import MAY_LISTEN, PLACE, QUEUE
-from .overview import Record
+from ...db.database import Database, json_array
+from ...protocol import control, remote, settings_document
+from .. import history
+from ..overview import Record
+from . import deadlines, doubts, unsent
+from .dispatch import MAY_LISTEN, PLACE, QUEUE
 
 GATEWAY = ("name", "may_listen", "contact_ms", "problems", "reported_ms")
 GATEWAYS = f"""SELECT name, {MAY_LISTEN}, contact_ms, problems,

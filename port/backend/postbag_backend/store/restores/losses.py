@@ -7,10 +7,11 @@ the views and release 0.7.0 read. Any other is `may_lack`.
 import logging
 from typing import NamedTuple
 
-from ..db.database import Database, json_array
-from ..model import Range
-from ..protocol import totals
-from . import doubts, ranges
+from ...db.database import Database, json_array
+from ...model import Range
+from ...protocol import totals
+from .. import ranges
+from ..commands import doubts
 
 OPEN = "open"  # No health report has covered its numbers yet.
 GUESSED = "guessed"  # The numbers cannot show whether anything is lost.

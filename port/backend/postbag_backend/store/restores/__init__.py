@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: MIT
+"""Notices a restore of the database, and fetches the lost messages."""
