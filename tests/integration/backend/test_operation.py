@@ -109,9 +109,10 @@ class Short(Case):
         self.assertLessEqual(set(re.findall(
             r"postbag_backend_(\w+?)(?:_bucket)?\b", RULES.read_text())),
             names)
-        self.assertCountEqual(
-            re.findall(r"alert: (\w+)", RULES.read_text()),
-            re.findall(r"`(Postbag\w+)`", GUIDE))
+        self.assertEqual(
+            re.findall(r"alert: (\w+)\n(?:.+\n)+? +problem: ",
+                       RULES.read_text()),
+            re.findall(r"alert: (\w+)", RULES.read_text()))
 
         self.assertEqual(worker.end(), 0)
         self.assertEqual(worker.err().count("Traceback"), 1)
