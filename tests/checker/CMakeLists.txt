@@ -15,16 +15,12 @@
 if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
   return()
 endif()
+postbag_find_tests(checker postbag_add_process_test)
 postbag_add_process_test(checker_seeds ${CMAKE_CURRENT_SOURCE_DIR}/run)
-postbag_add_process_test(checker_model ${CMAKE_CURRENT_SOURCE_DIR}/test_model.py)
 postbag_add_process_test(checker_forward ${CMAKE_CURRENT_SOURCE_DIR}/run
   --suite forward)
 postbag_add_process_test(checker_commands ${CMAKE_CURRENT_SOURCE_DIR}/run
   --suite commands)
-postbag_add_process_test(checker_suite_models
-  ${CMAKE_CURRENT_SOURCE_DIR}/test_suite_models.py)
-postbag_add_process_test(checker_progress_model
-  ${CMAKE_CURRENT_SOURCE_DIR}/test_progress_model.py)
 # Each runs many seeds at once, with dozens of processes. They run alone, because
 # a test beside them gets too little CPU time to meet its deadlines.
 set_tests_properties(checker_seeds checker_forward checker_commands

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: OldBackEnd NAME=compat_actions_old_backend
+# ctest: Fallback OldRelay prove NAME=compat_actions_fallback
 """Tests actions beside the last release, which has none. The hardware is a
 mock, and all else is real."""
 import os

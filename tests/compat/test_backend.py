@@ -1,4 +1,10 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: gate
+# The first test leaves these classes out, to keep CI short.
+# ctest: Postgresql040 Postgresql050 Postgresql060 Postgresql070 Postgresql080
+#   Postgresql090 Postgresql0110 Postgresql0120 prove
+#   NAME=compat_backend_postgresql
 """Tests the current postbag-backend on the databases of earlier releases.
 
 A release's folder `backend` has, for each of sqlite and postgresql:

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove
 """Tests restores of the server beside the last release, and of backups that
 earlier releases made."""
 import contextlib

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove
 """What a PostgreSQL administrator has set up for 0.7.0 still suffices."""
 import sys
 

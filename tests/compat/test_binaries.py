@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_WITH_TLS AND POSTBAG_WITH_ZLIB AND NOT POSTBAG_SANITIZE
+# ctest: prove
 """Tests that the last release's examples and starter need no new build. They
 are built with that release's headers and shared libraries, and then run with
 today's shared libraries."""

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
 """Tests that programs written for the last release's Python or Node client
 still work.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests that a command which one release has run is a repeat for the other,
 through an upgrade and a fallback."""
 import released

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests that a gateway can fall back while a command keeps crashing its
 handler. The firmware is the starter of either release."""
 import subprocess

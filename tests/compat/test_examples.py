@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_WITH_TLS AND POSTBAG_WITH_ZLIB AND NOT POSTBAG_SANITIZE
+# ctest: Compiled Python
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: Node NAME=compat_examples_node
 """Tests that the last release's examples work unchanged, with that release's
 configurations. The tests change only paths, addresses and a delay."""
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """Tests that firmware with a port and a transport of its own still runs,
 whether it is compiled with the released headers or with today's."""
 import subprocess

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
 """Compiles the struct layout assertions of layout.py for each CPU in
 boards/cpus."""
 import shutil

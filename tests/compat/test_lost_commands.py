@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: MixedOnSqlite MixedOnPostgresql Idle prove
+# ctest: FullDisk prove NAME=compat_lost_commands_full_disk
+# ctest: Random prove NAME=compat_lost_commands_random
 """Tests lost commands beside the last release. The class FullDisk mounts a
 file system."""
 import contextlib

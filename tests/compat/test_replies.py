@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests the gateway's replies together with the last release's programs."""
 import os
 import subprocess

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests what a relay without a configuration file keeps, also after an upgrade
 and after a fallback."""
 import os

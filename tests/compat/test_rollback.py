@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests downgrades. A database that the current build has used must work with
 the last release, and then with the current build again."""
 import os

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_INSTALL AND NOT POSTBAG_SANITIZE
 """Tests that a product which began as the last release's starter builds
 against today's installed Postbag, and runs on each starter's database."""
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """Today's relay finishes the work left in databases of older releases.
 
 The sample databases are from release 0.3.0 and later. test_databases.py

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# Its first run builds every release, which can take as long as its cases.
+# ctest: prove TIMEOUT=2800
 """Tests that a device loses no unfinished work when Postbag is upgraded,
 falls back, and is upgraded again.
 

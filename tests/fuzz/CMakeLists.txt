@@ -27,6 +27,7 @@ function(postbag_add_fuzz name)
   add_test(NAME fuzz_${name} COMMAND fuzz_${name} ${unpacked} ${reproducers})
   set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300)
   postbag_label(asan fuzz_${name})
+  postbag_label(gate fuzz_${name})
 endfunction()
 
 foreach(name text jsonobject identity envelope)

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli
 """Tests that Postbag's subcommands and repairs leave the application's schema
 and rows unchanged, and never wrongly report them as damaged."""
 import os

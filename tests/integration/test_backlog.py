@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Weeks offline: the relay's memory does not grow with what waits, all of it
 is delivered when the broker is back, and the file does not keep growing."""
 import os

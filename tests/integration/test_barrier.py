@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_barrier
 """Tests boards/host/examples/barrier.c against mosquitto.  The example prints
 a line for each movement of its hardware."""
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: quick gate slow_asan slow_tsan COST=100
 """The first three of the ten failure tests on real parts, and three sentences
 that everybody says of an outbox: each one a case of its own."""
 import collections

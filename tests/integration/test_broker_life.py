@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """What happens to a broker, and to the session that a firmware has there, in
 any order: it stands still, it is ended and started again, others take the
 client ids and the session with them.  Messages leave and commands come all the

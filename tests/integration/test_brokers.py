@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """What real brokers do to the relay, end to end: versions, TLS, refusals
 and silence."""
 import base64

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_gateway AND
+#   POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
 """Runs the first example of postbag.h, and the manual's recipes with the file
 from `postbag setup --remote`."""
 import concurrent.futures

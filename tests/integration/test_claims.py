@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Claims by plain SQL: the statements in docs/database-format.md,
 from eight processes at once."""
 import hashlib

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer does not allow LD_PRELOAD.
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove
 """The wall clock jumps to 1970 and on by a day, again and again, while the
 relay waits to try again: nothing waits longer than the cap.  And it is set at
 last, on a device that starts in the past."""

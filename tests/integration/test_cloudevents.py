@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer does not allow LD_PRELOAD.
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove
 """The CloudEvents SDK for JavaScript reads, in strict mode, what an MQTT client
 received from mosquitto.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: quick asan threads
 """Commands from mosquitto: stored before their PUBACK, answered, kept while
 the firmware is away."""
 import rig

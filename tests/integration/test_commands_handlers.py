@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """A handler that always fails and one that takes long: what goes on beside
 them."""
 import ackproxy

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate slow_asan slow_tsan COST=100
 """Commands that come more than once, to a firmware that is killed again and
 again and whose COMMITs fail: each takes effect once, and none is acknowledged
 before it is on disk.

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate slow_tsan
 """Commands that are pulled: by a firmware that is killed again and again, and
 by plain SQL, with the statements of the example commands.sql."""
 import collections

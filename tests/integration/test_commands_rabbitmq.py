@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# RabbitMQ does not boot in time beside another test with this lock.
+# ctest: prove RESOURCE_LOCK=cpus
 """Commands from RabbitMQ to a firmware that is killed again and again."""
 import os
 import sys

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate threads
 """A command that takes long in its slow part: nothing waits for it but the
 commands of its own consumer."""
 import time

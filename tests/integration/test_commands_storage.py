@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Commands while nothing can be stored: another program holds SQLite's lock,
 or the disk is full.  They come later, all of them; none is acknowledged before
 it is stored; and messages leave meanwhile."""

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """The database of a firmware is damaged, before it starts and while it runs:
 nothing crashes, what can be read is delivered, the rest is salvaged."""
 import json

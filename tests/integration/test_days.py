@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT
+#   POSTBAG_SANITIZE
 """Mounts as devices have them: a root that is read-only, a database in RAM."""
 import os
 import subprocess

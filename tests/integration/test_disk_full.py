@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate COST=100
 """A disk without room: nobody dies of it, each transaction is there whole or
 not at all, and all goes on by itself when room returns.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove COST=100
 """How a firmware ends, in whatever state it is: in order, soon, and with all
 that it had not delivered kept; how it stands still and goes on; and what its
 children see of it."""

@@ -1,4 +1,15 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_commands AND NOT
+#   POSTBAG_SANITIZE
+# ctest: Shell NAME=integration_examples_shell
+# ctest: Sql NAME=integration_examples_sql
+# ctest: Readme NAME=integration_examples_readme
+# ctest: C prove NAME=integration_examples_c
+# ctest: Python prove NAME=integration_examples_python
+# ctest: Node prove NAME=integration_examples_node TIMEOUT=600 COST=500
+# ctest: Go prove NAME=integration_examples_go TIMEOUT=600 COST=500
+# ctest: Rust prove NAME=integration_examples_rust TIMEOUT=600 COST=500
+# ctest: Lua prove NAME=integration_examples_lua
 """The programs of boards/host/examples, as they stand there and built as their
 README says:
 

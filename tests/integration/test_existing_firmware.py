@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND POSTBAG_INSTALL AND NOT POSTBAG_SANITIZE
+# ctest: gate
 """Tests the guide "Add it to your C firmware".  Its program is built with its
 Makefile against an installed Postbag, and runs against mosquitto."""
 import contextlib

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_gateway AND
+#   POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
 """Follows the manual's advice on sending and stopping an action, on repeating
 a command, and on live values without C."""
 import contextlib

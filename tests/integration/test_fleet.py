@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """A fleet loses its broker in one moment, and comes back one by one."""
 import os
 import re

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer does not work under strace.
+# ctest if: NOT POSTBAG_SANITIZE
 """What the relay costs whom: no fsync more in the firmware's commits, and
 nothing at all while there is nothing to do."""
 import os

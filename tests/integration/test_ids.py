@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """A million ids: of processes that start in the same second, of a child that
 was forked when its parent had drawn some, of the library and of the table's
 own default.  Where a library puts in its own generator, which draws from the

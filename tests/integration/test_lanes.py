@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan slow_tsan
 """An alarm overtakes a backlog, a flood of alarms leaves bulk its share, and
 bulk keeps the pace that a broker allows."""
 import re

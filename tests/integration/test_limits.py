@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate asan
 """A full outbox refuses puts, in plain SQL too, until the relay has drained
 it; nothing else is stopped by it."""
 import sqlite3

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate threads
 """How the relay gets its link back: hints, several brokers, and a client id
 that two devices share."""
 import re

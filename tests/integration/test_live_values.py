@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli
+# ctest: gate slow_asan
 """Tests live values with Paho and real brokers.  The relay runs from the file
 of `postbag setup --remote`, with a thread that publishes values."""
 import configparser

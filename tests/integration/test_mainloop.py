@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_example_mainloop
+# ctest: $<TARGET_FILE:postbag_example_mainloop>
 """boards/host/examples/mainloop.c, as it was built:
 
     test_mainloop.py PROGRAM

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Very many messages: several firmwares at once, each through a proxy that
 draws another fault for each connection, to mosquitto and (--search) to RabbitMQ.
 The subscribers' side counts: none is lost, none has two ids, the order of each

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """The kernel's own network between a firmware and mosquitto: each fault has a
 pair of network interfaces, with the firmware's end in a network namespace of
 its own.  Packets get lost, the link goes down, the way is blocked, or so slow

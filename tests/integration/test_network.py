@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """A network that does what networks do, played by a proxy between firmware and
 mosquitto: one firmware for each fault, all at once.  The fault strikes some
 times, then the network heals: all that was committed arrives, in order per

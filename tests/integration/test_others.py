@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# RabbitMQ does not boot in time beside another test with this lock.
+# ctest: Others prove RESOURCE_LOCK=cpus
+# BusyCpu takes all CPUs, which starves the relays of other tests.
+# ctest: BusyCpu prove NAME=integration_busy_cpu RUN_SERIAL=ON
 """Other processes at the firmware's database: who hold its locks, who read for
 long, who open and close it all the time, who copy it, and who take the CPU.
 

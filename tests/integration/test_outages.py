@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove COST=100
 """A broker that does what mosquitto would not do on demand: whatever it
 answers, nothing is lost and no message is charged for it."""
 import re

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_gateway AND
+#   POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
 """Builds the example code of the README, the headers and the C guide, and runs
 it and the example programs. They must recover from errors, and must answer the
 commands of postbag-backend."""

@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND POSTBAG_WITH_TLS
+# ctest: LargePackets prove NAME=integration_large_packets
+# ctest if: TARGET postbag_cli AND POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
+# ctest: SlowDownloads prove NAME=integration_slow_downloads
 """Tests networks that drop large packets, and downloads that take longer than
 the MQTT keep-alive interval.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: asan
 """Plain SQL, from any language, beside a relay in another process."""
 import sqlite3
 import subprocess

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """postbag metrics, the rules and the dashboard of port/dist, with a node
 exporter and a Prometheus that run."""
 import json

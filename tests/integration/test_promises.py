@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """What the ten failure tests ask for, with real
 processes, mosquitto, and a proxy in between that sees each packet."""
 import collections

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# RabbitMQ does not boot in time beside another test with this lock.
+# ctest: prove RESOURCE_LOCK=cpus
 """RabbitMQ with its MQTT plugin, as Debian 12 has it: 3.10, which speaks
 MQTT 3.1.1 and not 5.  One node of our own for all cases, with its own folder,
 cookie and name service on free ports of the loopback."""

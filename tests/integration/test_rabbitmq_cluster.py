@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# RabbitMQ does not boot in time beside another test with this lock.
+# ctest: prove RESOURCE_LOCK=cpus
 """Three nodes of RabbitMQ, all three in the relay's list of uris.  One is
 killed: the relay goes on with the next.  A second one ends: the third, alone,
 serves nobody, and the relay backs off.  With --search they come back, which

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND POSTBAG_WITH_TLS
 """A relay and mosquitto on the benchmark's emulated radio link."""
 import os
 import subprocess

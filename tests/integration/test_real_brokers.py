@@ -1,4 +1,11 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND NOT POSTBAG_SANITIZE
+# ctest: RabbitMQ prove NAME=brokers_rabbitmq
+# ctest: RabbitMQStayingConnected prove NAME=brokers_rabbitmqstayingconnected
+# ctest: Ejabberd prove NAME=brokers_ejabberd
+# ctest: Ejabberd311 prove NAME=brokers_ejabberd311
+# ctest: Aedes prove NAME=brokers_aedes
+# ctest: Mosquitto prove NAME=brokers_mosquitto
 """One scenario on each broker of real_brokers.py, with postbag-backend.
 
 The gateway uses the configuration that `postbag setup` writes.  It sends a

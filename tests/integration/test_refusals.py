@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """A broker that refuses a topic: that message is set aside, the others flow,
 and after the repair it leaves under the same id."""
 import os

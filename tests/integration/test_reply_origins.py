@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli
 """A reply goes only to the broker that its command came from."""
 import json
 import os

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND POSTBAG_WITH_TLS
+# ctest: gate
 """Tests connections over WebSocket and through HTTP proxies, with mosquitto
 and tinyproxy."""
 import base64

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_sensors
 """Runs the example sensors.c.  Each of its sensors counts up from 1, so a gap
 in the values is a lost reading."""
 import json

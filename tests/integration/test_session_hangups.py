@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """A mock broker that refuses a filter by closing the connection."""
 import rig
 import session_cases

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """The firmware is killed repeatedly while it handles commands and commits
 messages, all on one connection. Each command must take effect once, and each
 message must arrive."""

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """More tests of commands that cannot be stored at first. They vary the size of
 the command, the number of connections and the transport. They also reload or
 replace `postbag relay` while a command waits."""

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer does not work under strace.
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove
 """Option single_process: no shared memory, and nobody else gets in."""
 import os
 import sqlite3

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate COST=100
 """A link so slow that one message takes longer than ack_timeout_ms: the
 kernel's own token bucket on the loopback of a network namespace.  Nobody subscribes: what the broker sends
 would stand in the same queue before its PUBACK."""

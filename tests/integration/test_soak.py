@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer's memory keeps growing.
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove
 """A firmware that lives on while all about it goes wrong: its broker stands
 still or drops it, programs that put or read beside it are killed, commands
 come in.  Whatever it has, it has no more of at the end than in the middle."""

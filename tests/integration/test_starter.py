@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_starter AND POSTBAG_INSTALL
+#   AND POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
+# ctest: Installed
+# ctest: Readme prove NAME=package_starter PROCESSORS=3
+# ctest: Armhf prove NAME=cross_starter RESOURCE_LOCK=armhf,cross PROCESSORS=3
 """Copies boards/starter out of the checkout and builds it with the commands of
 its README. Then it runs the firmware against mosquitto and the back end."""
 import json

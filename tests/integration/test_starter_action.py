@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_gateway AND
+#   POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
+# ctest: Starter Program
 """Tests the manual's action, and its program at most once beside a consumer
 that rejects it. The broker and the back end are real; the lock is a mock."""
 import itertools

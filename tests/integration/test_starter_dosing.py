@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_gateway AND
+#   POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
+# ctest: Kills gate NAME=integration_dosing_kills
+# ctest: Corners prove NAME=integration_dosing_corners
+# ctest: Mounts prove NAME=integration_dosing_mounts
 """Tests that the starter doses at most once, and that the server gets a true
 state for each dose. The broker and the back end are real. Each dose has
 another amount, by which the motor's log identifies it."""

@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND TARGET postbag_example_gateway AND
+#   POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE
+# ctest: Product
+# ctest: FullDisk prove NAME=integration_starter_full_disk
+# ctest: Fallback prove NAME=integration_starter_fallback
 """Tests the starter's migrations, locks and watchdog, and the example of a
 slow command. Some tests run an update, which is the starter with the edits
 that a user would make. A socket of the test is a mock of systemd."""

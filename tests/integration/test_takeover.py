@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate asan threads
 """Two relays for one database: one sends, a silent one is replaced."""
 import proof
 import rig

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Certificates that are wrong, on mosquitto: nothing is sent, nothing is lost,
 nothing falls back to plain text, no message is charged; the relay goes on
 trying, says why, and delivers when the certificates are exchanged, on either

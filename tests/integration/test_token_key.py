@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer would report the engine's memory, which is never freed.
+# ctest if: TARGET postbag_cli AND POSTBAG_WITH_TLS AND POSTBAG_WITH_PKCS11 AND
+#   POSTBAG_HAVE_ENGINE AND NOT POSTBAG_SANITIZE
 """Tests mutual TLS with a key that is generated in a SoftHSM token and cannot
 leave it.
 
@@ -309,13 +312,9 @@ class TpmKey(Case):
         broker.wait_err(" as gw ")
 
 
-def load_tests(loader, _tests, _pattern):
-    names = ["TokenKey", "MockProvider", "TpmKey"]
-    names += ["RealProvider"] if PROVIDER else []
-    return loader.loadTestsFromNames(f"__main__.{name}" for name in names)
-
-
 if __name__ == "__main__":
+    if not PROVIDER:
+        del RealProvider
     rig.need("mosquitto", "openssl", "softhsm2-util", "pkcs11-tool", "swtpm",
              "tpm2_getcap", "tpm2-abrmd", "dbus-daemon")
     rig.main()

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT
+#   POSTBAG_SANITIZE
 """This version on tables that a later version has upgraded.
 
 No later schema exists yet, so plain SQL plays its part: each row of the log gets

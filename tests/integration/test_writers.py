@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate slow_tsan
 """Four processes put, with random rollbacks, while a relay drains: two through
 the C API, two in plain SQL, with the same keys.  The relay is killed in
 between, so that messages come twice."""

@@ -37,11 +37,12 @@ class Tally(unittest.TestCase):
         return subprocess.run(command, cwd=self.folder, text=True,
                               stdout=subprocess.PIPE, **options)
 
-    def ctest(self, *command, name="one"):
+    def ctest(self, *command, name="one", label="full"):
         words = " ".join(f"[=[{word}]=]" for word in command)
         (self.folder / "CTestTestfile.cmake").write_text(
             f"add_test({name} {words})\n"
-            f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n")
+            f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77\n"
+            f"  LABELS [[cli;{label}]])\n")
         self.call("ctest", "--output-junit", "stage.xml")
 
     def assert_tally(self, ci, code, last_line):
@@ -83,7 +84,8 @@ class Tally(unittest.TestCase):
         for why in ("runs with POSTBAG_FULL=1",
                     "release 0.1.0 is not in the git history"):
             source = PYTHON.format(SKIPS[0].replace("WHY", repr(why)), 2)
-            self.ctest(sys.executable, "-c", source, name="cli_runs")
+            self.ctest(sys.executable, "-c", source, name="cli_new",
+                       label="gate")
             self.assert_tally(
                 "true", 0, "0 passed, 0 failed, 1 skipped in whole or in part")
             self.ctest(sys.executable, "-c", source, name="cli_new")

@@ -5,7 +5,9 @@
     omissions.py BUILD
 
 It reads the tests' sources and commands, and runs no test.  A case that
-reports its skip is judged by tests/support/tally.py instead.
+reports its skip is judged by tests/support/tally.py instead.  discover.py
+registers most classes; this check finds those that a false condition, the
+label `search` or a registration by hand leaves out.
 """
 import ast
 import json
@@ -15,6 +17,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 import ctest  # noqa: E402
+import discover  # noqa: E402
 import sections  # noqa: E402
 
 TESTS = ctest.ROOT / "tests"
@@ -23,6 +26,7 @@ READS_SIZE = re.compile(
     r'"POSTBAG_FULL"|rig\.FULL|IS_FULL|@[\w.]*LONG\b|LONG_CASE|CASE_IF')
 # A string such as "test_a.py Short" or "test_*.py", or a line of shell.
 STARTS_SCRIPT = re.compile(r'(?m)(?:"|^tests/\S+/)(test_[\w*]+\.py)([\w ]*)')
+C_LABELS = re.compile(r"(?m)^/\* ctest:(.*)\*/")
 # This script leaves a measurement to the search on purpose.
 LEFT_TO_SEARCH = ("fault/kernel/test_wear.py",)
 
@@ -45,48 +49,33 @@ def sources(tests, build):
     # CI's plain build lacks the unit tests that it runs under ASan.
     for path in TESTS.glob("unit/**/test_*.c"):
         if (name := f"unit_{path.stem}") not in compiled:
-            yield ctest.Test(name, path.parent, [], 1, []), path
+            labels = "".join(C_LABELS.findall(path.read_text("utf-8")))
+            yield ctest.Test(name, path.parent, labels.split(), 1, []), path
 
 
-def classes_of(module):
-    return [node for node in module.body if isinstance(node, ast.ClassDef)]
-
-
-def cases_of(module):
-    """Returns the cases of each class, except for mixins and base classes."""
-    cases, abstract = {}, set()
-    for node in classes_of(module):
-        bases = set(map(ast.unparse, node.bases))
-        abstract |= bases or {node.name}
-        own = {part.name for part in node.body
-               if getattr(part, "name", "").startswith("test")}
-        cases[node.name] = own.union(*(cases.get(base, ()) for base in bases))
-    return {name: cases[name] for name in cases.keys() - abstract}
-
-
-def default_classes(module):
+def default_classes(script, classes):
     """Returns the classes that a script runs if its command names none."""
-    for node in ast.walk(module):
+    for node in ast.walk(ast.Module(discover.parse(script), [])):
         if (getattr(node, "name", "") == "load_tests"
                 or getattr(node, "arg", "") == "defaultTest"):
-            return set(re.findall(r"'(\w+)'", ast.unparse(node)))
+            return set(re.findall(r"'(\w+)'", ast.unparse(node)) or classes)
         if (isinstance(node, ast.Call)
                 and getattr(node.func, "attr", "") == "only_in_proof"):
-            return set(cases_of(module)) - set(map(ast.unparse, node.args))
-    return set(cases_of(module))
+            return set(classes) - set(map(ast.unparse, node.args))
+    return set(classes)
 
 
 def omitted_classes(script, commands):
     """`commands` has a list of words for each run of the script."""
-    module = ast.parse(script.read_bytes())
-    names = {node.name for node in classes_of(module)}
+    classes = discover.test_classes(script)
+    names = discover.classes_of(script)
     chosen = set()
     for words in commands:
         named = {word for word in words if word.split(".")[0] in names}
-        chosen |= named or default_classes(module)
-    return [name for name, cases in cases_of(module).items()
-            if name not in chosen
-            and {f"{name}.{case}" for case in cases} - chosen]
+        chosen |= named or default_classes(script, classes)
+    return [name for name in classes if name not in chosen
+            and {f"{name}.{case}" for case in discover.cases_of(script, name)}
+            - chosen]
 
 
 def commands_of_scripts(runs):
@@ -106,13 +95,14 @@ def problems(build):
              if "search" not in test.labels]
     runs = list(sources(tests, build))
     for test in tests:
-        if "prove" in test.labels and not sections.is_in_gate(test):
+        if (sections.PLAIN.labels.intersection(test.labels)
+                and not sections.is_in_gate(test)):
             yield f"{test.name}: no section in sections.py has this test"
     for test, path in runs:
         match = READS_SIZE.search(path.read_text("utf-8"))
         if match and not sections.is_in_gate(test):
-            yield (f"{test.name}: {path.name} uses {match[0]}, so add the test"
-                   " to its section's `share` in sections.py")
+            yield (f"{test.name}: {path.name} uses {match[0]}, so give the"
+                   " test the label gate")
     for script, commands in commands_of_scripts(runs).items():
         name = str(script.relative_to(TESTS))
         if name not in LEFT_TO_SEARCH:

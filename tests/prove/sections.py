@@ -9,29 +9,29 @@ import re
 # - `build`: the configure preset of that test preset.
 # - `size`: environment variables that set how much work the tests do in the
 #   release gate.
-# - `label`: a CTest label that adds a test to the release gate.
-Build = collections.namedtuple("Build", "preset build size label")
-PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"}, "prove")
-ASAN = Build("asan-all", "asan", {}, "slow_asan")
-TSAN = Build("tsan-all", "tsan", {}, None)
+# - `labels`: the CTest labels that add a test to the release gate.
+Build = collections.namedtuple("Build", "preset build size labels")
+PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"}, {"prove", "gate"})
+ASAN = Build("asan-all", "asan", {}, {"slow_asan"})
+TSAN = Build("tsan-all", "tsan", {}, {"slow_tsan"})
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
 # A section is a named group of tests. Its field `tests` is a pattern for the
 # start of a test's name. A test belongs to the first matching section of its
 # build.
 #
-# `tests/run --search` runs all tests of a section. The release gate runs
-# fewer, so that it does not repeat what CI has already done. The gate runs a
-# test if both of these are true:
-# - Its name matches the pattern `share`, or it has the `label` of its Build.
-# - It does not have the label `search`.
+# `tests/run --search` runs all tests of a section. The release gate runs the
+# section's `share`, so that it does not repeat what CI has already done:
+# - ALL: every test that does not have the label `search`.
+# - LABELLED: those of them that have one of the `labels` of their Build.
+# - NONE: no test.
 #
-# `share` must match each test that does less in CI. omissions.py and
+# The share must have each test that does less in CI. omissions.py and
 # tests/support/tally.py check that.
+ALL, LABELLED, NONE = "all", "labelled", "none"
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
-    defaults=(PLAIN, "", True))
-NONE = "$"
+    defaults=(PLAIN, ALL, True))
 
 # Each inner tuple is a round: a group of sections that one ctest process runs
 # together. Tests that mostly wait can then overlap with tests that compute.
@@ -52,39 +52,21 @@ ROUNDS = (
      Section("stress", "stress_", "checkpoint races, with controls"),
      Section("processes", "integration_|consumers_",
              "firmware, brokers and consumers through network, disk and clock"
-             " faults",
-             share="consumers_receipts|integration_(backlog|basics|broker"
-             "|claims|commands_(handlers|kill|pull|slow|storage)|damage$"
-             "|disk_full|dosing_kills"
-             "|existing_firmware|fleet|ids|limits|links|live_values"
-             "|messages|promises|routes|slow_link|takeover|tls|writers)"),
+             " faults", share=LABELLED),
      Section("backend", "backend_",
              "the back end and its fleet, on paho-mqtt 1.6 and 2",
-             share="backend_(actions_random|fleet|lost_random|properties"
-             "|remote_relay|states_random)"),
+             share=LABELLED),
      Section("checker", "checker_",
              "random runs against strict models; flow through small disks"),
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
              "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(held_queue_requeue|lane|puback|quarantine"
-             "|refused_kept)"
-             "|test_paho_.*(resets|attempts)|fuzz_|clients_relay"
-             "|cli_(forward|in_ram|kept_replies|relay_stop|runs|side_files"
-             "|small_)|compat_backend$")),
+             share=LABELLED)),
     (Section("brokers", "brokers_",
              "one scenario on mosquitto, RabbitMQ, ejabberd and Aedes",
              is_searched=False),),
-    (Section("asan", "", "tests under ASan and UBSan", ASAN,
-             "sim_(episodes|bridge)$|torture_own_memory|test_paho_(cuts|tls)"
-             "|crash_(kill|power_cut_outbox)$|compat_(databases|state)"
-             "|integration_(basics|commands_kill|lanes|refusals)$"
-             "|cli_(commands|check|relay_once|forward_kill|setup|end_to_end"
-             "|terminal)$"),),
-    (Section("tsan", "", "tests with threads under TSan", TSAN,
-             "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
-             "|integration_(basics|commands_kill|commands_pull|lanes"
-             "|writers)$"),),
+    (Section("asan", "", "tests under ASan and UBSan", ASAN, LABELLED),),
+    (Section("tsan", "", "tests with threads under TSan", TSAN, LABELLED),),
     # This round needs an idle machine, so it follows those that wait for
     # BUILDS_AHEAD.
     (Section("machines", "machines_",
@@ -117,8 +99,7 @@ ROUNDS = (
              is_searched=False),
      Section("fuzz", "fuzzers", "libFuzzer on each target", share=NONE),
      Section("paho", "paho_builds",
-             "a high-performance Paho, and the builds in POSTBAG_PAHO_BUILDS",
-             share="paho_builds_high_performance")),
+             "a high-performance Paho, and those in POSTBAG_PAHO_BUILDS")),
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
@@ -144,8 +125,8 @@ def members(section, tests):
 def gate_share(section, tests):
     return [test for test in members(section, tests)
             if "search" not in test.labels
-            and (re.match(section.share, test.name)
-                 or section.build.label in test.labels)]
+            and (section.share == ALL
+                 or section.build.labels.intersection(test.labels))]
 
 
 def is_in_gate(test):

@@ -46,10 +46,12 @@ def refusal(case, why):
         return None
     if not skips.is_allowed(why, skips.LEFT_TO_GATE):
         return "CI allows only the reasons in tests/support/skips.py"
-    # No test of CI has a label that matters to the gate's plain build.
-    test = types.SimpleNamespace(name=case.get("name"), labels=())
+    labels = case.find("properties/property[@name='cmake_labels']")
+    test = types.SimpleNamespace(
+        name=case.get("name"),
+        labels=() if labels is None else labels.get("value").split(";"))
     if not sections.is_in_gate(test):
-        return "the gate omits this test; add it in tests/prove/sections.py"
+        return "the gate omits this test; give it the label gate"
     return None
 
 

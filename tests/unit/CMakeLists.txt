@@ -15,22 +15,10 @@ target_link_libraries(postbag_unit_support PRIVATE postbag_linux postbag
 execute_process(COMMAND stat -f -c %a /dev/shm
   OUTPUT_VARIABLE shm_free_pages OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 
-# Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
-# listed here.
-set(full_tier attempt_coalesce quarantine_mixed puback puback_throttle
-  refusal_table refused_backlog refused_kept refused_recovery small_disk)
-set(prove_tier engine_outages no_statement no_statement_repair
-  no_statement_salvage disk_budget held_limit_dead poison_crash_counts
-  quarantine_silence refused_hang_ups refused_topics year)
-# These take a quarter of the unit tests' time under ASan, so only the gate runs
-# them there.
-set(slow_asan detach expiry expiry_first_seen held_queue_bound held_queue_requeue
-  poison_crash purger receipts_copies recovery single_connection verify
-  verify_values wal_file)
-# tests/run --full runs all other unit tests under ASan alone, so its plain
-# build leaves them out.
+# tests/run --full runs the unit tests with the label asan under ASan alone, so
+# its plain build leaves them out.
 option(POSTBAG_TEST_WITHOUT_ASAN_UNITS "Omit the unit tests labelled asan" OFF)
-set(not_in_asan ${full_tier} ${prove_tier} ${slow_asan})
+# Every test_NAME.c is the test unit_test_NAME.
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${unit_tests})
   # A race needs two threads: of the others this sanitizer has nothing to say.
@@ -40,8 +28,8 @@ foreach(source ${unit_tests})
     continue()
   endif()
   get_filename_component(name ${source} NAME_WE)
-  string(REGEX REPLACE "^test_" "" module ${name})
-  if(POSTBAG_TEST_WITHOUT_ASAN_UNITS AND NOT module IN_LIST not_in_asan)
+  postbag_read_labels(declared ${source})
+  if(POSTBAG_TEST_WITHOUT_ASAN_UNITS AND (NOT declared OR asan IN_LIST declared))
     list(APPEND omitted ${source})
     continue()
   endif()
@@ -49,12 +37,7 @@ foreach(source ${unit_tests})
   if(shm_free_pages GREATER 262144)
     set_tests_properties(unit_${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
   endif()
-  if(module IN_LIST prove_tier)
-    postbag_label(prove unit_${name})
-  elseif(module IN_LIST slow_asan)
-    postbag_label(quick unit_${name})
-    postbag_label(slow_asan unit_${name})
-  elseif(NOT module IN_LIST full_tier)
+  if(NOT declared)
     postbag_label(quick unit_${name})
     postbag_label(asan unit_${name})
   endif()

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Checks that the inbox's work stays bounded as it stores more commands. Each cost
  * is measured with N stored commands, and again with ten times as many. The costs
  * include a health check, and a command from its arrival until the worker is idle

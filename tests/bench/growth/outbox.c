@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Checks that a put, a send and a health check stay cheap as the outbox grows.
  * Each is measured twice, the second time with ten times as many stored messages.

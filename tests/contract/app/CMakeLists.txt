@@ -5,8 +5,6 @@ endif()
 postbag_add_test(test_app test_app.c postbag_paho postbag_test_broker
   postbag_unit_support)
 set_tests_properties(test_app PROPERTIES TIMEOUT 1400)
-postbag_label(quick test_app)
-postbag_label(asan test_app)
 
 # It watches the library's calls of free, which needs a static link.
 if(NOT BUILD_SHARED_LIBS)
@@ -14,7 +12,6 @@ if(NOT BUILD_SHARED_LIBS)
     postbag_unit_support)
   target_link_options(test_app_file PRIVATE LINKER:--wrap=free)
   set_tests_properties(test_app_file PROPERTIES TIMEOUT 300)
-  postbag_label(asan test_app_file)
 endif()
 
 if(TARGET postbag_cli AND NOT POSTBAG_SANITIZE)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick asan */
 /* Tests postbag/app.h against mosquitto. */
 #include <sqlite3.h>
 #include <stdatomic.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests postbag_app_open_file and postbag_app_on against mosquitto.  Another
  * file, test_app_check.py, checks that their error messages match those of
  * `postbag relay --check`. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove asan threads */
 /* Tests that a second copy of SQLite, which opens the database beside busy firmware,
  * leaves the file whole.  Each sync of the firmware takes 20 ms.  The transport is a
  * mock. */

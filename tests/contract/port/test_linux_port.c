@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan threads */
 /* Tests the Linux port.  It runs the tests that every port must pass, and also
    tests behaviour that only the Linux port has. */
 #include <errno.h>

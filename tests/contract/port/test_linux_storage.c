@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests the storage check on file systems that this machine lacks.  statfs is a
  * mock, but the symbolic links are real. */
 #include <stdio.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests edge cases of the Linux port's file watch, which uses inotify. The tests
    that all ports share do not cover these cases. */
 #include <fcntl.h>

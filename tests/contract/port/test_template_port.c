@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Checks that the unmodified template in port/template has all functions that a
    port needs, and that its stubs return errors. */
 #include <stddef.h>

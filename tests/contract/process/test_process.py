@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Threads NAME=process_threads
+# ctest: Exit NAME=process_exit
+# ctest: Libraries NAME=process_libraries
 """Tests how Postbag behaves inside an application's process: signals, threads,
 fork and exit.  The application is firmware.c, with the real Paho and
 mosquitto."""

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests which options postbag_paho_new accepts, and that errors name the
    option. */
 #include <stddef.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick asan threads */
 /*
  * Runs the tests that every transport must pass on the Paho transport, against
  * the scripted broker.  They run with MQTT 5 and then with MQTT 3.1.1.

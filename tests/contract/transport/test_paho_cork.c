@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: threads */
 /*
  * Tests the transport's `cork` operation, which turns buffering on or off.  While
  * buffering is on, the transport holds back outgoing messages until the next PUBACK

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan slow_tsan */
 /* Tests the Paho transport against mosquitto, with persistent sessions and with
    passwords. */
 

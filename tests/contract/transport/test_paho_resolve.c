@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests host names, addresses and server lists, with a fake resolver. */
 #include <netdb.h>
 #include <poll.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests last wills and broker-assigned client ids with Paho. */
 
 #include "paho_rig.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: slow_asan */
 /* Tests how port/paho verifies a broker: chains, names, dates, ALPN and
    pre-shared keys. */
 #include <openssl/ssl.h>

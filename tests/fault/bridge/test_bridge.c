@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: slow_asan */
 /*
  * Tests that forwarding between two brokers survives faults. The bridge, the engine
  * and SQLite are real. The brokers and the clock are simulated. The relay runs in a

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove NAME=crash_fs_cut_board
 """Tests boards/power-cuts with a mock board.
 
 The board's card is ext4 in an image file on a second file system, whose page

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: TIMEOUT=900
 """Simulates power cuts on real file systems.
 
 ext4 or xfs on a loop device is shut down during commits, without flushing its

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: quick slow_asan slow_tsan TIMEOUT=600 COST=100
 """Kills the firmware with SIGKILL at random points, while it sends messages
 and receives commands. Then compares its database with the messages that a
 subscriber received and with the commands that were sent."""

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests the in-memory disk itself: which data survives a power cut, and how calls
  * are made to fail. */
 #include "memdisk_bench.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests simulated process deaths and power cuts on the in-memory disk. */
 #include "memdisk_bench.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /* Tests that SQLite behaves on the in-memory disk as on a real one, with several
  * connections and processes, some of which die. */
 #include "memdisk.h"

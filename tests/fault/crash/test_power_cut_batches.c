@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Power cuts with pipelined keys and with batches: see outbox_cut.h. */
 #include "outbox_cut.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests power cuts while the housekeeper purges the log or checkpoints the WAL.
  * outbox_cut.h describes the checks. */
 #include "outbox_cut.h"

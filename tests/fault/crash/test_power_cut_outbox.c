@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: slow_asan */
 /* Power cuts while an application puts and a relay sends: see outbox_cut.h. */
 #include "outbox_cut.h"
 

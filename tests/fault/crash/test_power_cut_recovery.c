@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Tests a second power cut that comes while the application and the relay recover
  * from a first one. The first cut is tried at every possible point (see

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /*
  * Tests power cuts while Postbag's tables are created, in a new database or in an
  * application's. Each disk image must have all of the tables or none, and all of

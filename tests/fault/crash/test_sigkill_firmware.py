@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_tsan TIMEOUT=1200 COST=100
 """Kills firmware with SIGKILL as often as the machine permits. One kind of
 firmware commits and relays messages, and the other also handles commands.
 killcheck.py lists the checks."""

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove TIMEOUT=1200 COST=100
 """Kills a relay process, a sqlite3 shell that puts messages, or both, with
 SIGKILL and as often as the machine permits. killcheck.py lists the checks. The
 negative controls here break a guarantee on purpose, to show that the checks

@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT
+# ctest: Kills NAME=crash_single_process_kills
+# A sanitizer would see the same code once more.
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: NoMmap NAME=crash_single_process_nommap
+# ctest: Cuts NAME=crash_single_process_cuts
 """Runs the checks of test_kill.py with the option single_process.
 
     test_single_process.py Kills     kill -9

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: NOT POSTBAG_SANITIZE
+# ctest: prove TIMEOUT=1200 COST=100
 """Kills the firmware at its n-th write, n-th fdatasync, n-th send and so on.
 
 n grows until the firmware finishes without being killed. Each run starts in an

@@ -11,11 +11,9 @@ target_link_libraries(test_kernel_firmware PRIVATE
 if(POSTBAG_SANITIZE OR NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   return()
 endif()
-foreach(name full cuts wear)
-  postbag_add_process_test(kernel_${name}
-    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
-  set_tests_properties(kernel_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 3
+function(kernel_test name)
+  postbag_add_process_test(${name} ${ARGN})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3600 PROCESSORS 3
     RESOURCE_LOCK guest_image COST 1000)
-endforeach()
-postbag_label(prove kernel_full kernel_cuts)
-postbag_label(search kernel_wear)
+endfunction()
+postbag_find_tests(kernel kernel_test)

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests power cuts on real file systems, while gateways commit messages,
 handle commands and get receipts.
 

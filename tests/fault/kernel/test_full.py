@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Fills JFFS2 and UBIFS during a network outage, and checks that the gateway
 recovers without a restart. Postbag's size limits keep their defaults.
 

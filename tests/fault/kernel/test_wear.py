@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: search
 """Measures the bytes written to the storage device per message.
 
 With the settings that the manual recommends, the figure must be at least a

@@ -29,7 +29,6 @@ if(TARGET postbag_cli AND NOT CMAKE_CROSSCOMPILING)
   set_tests_properties(sim_setup PROPERTIES TIMEOUT 3600 COST 300)
 endif()
 
-postbag_label(prove sim_faults sim_controls sim_receipts sim_batches sim_setup)
 set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)
 
 postbag_add_test(sim_links test_links.c postbag_unit_support)

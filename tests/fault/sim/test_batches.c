@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Runs simulated episodes in which the relay sends batches, or sends several
  * messages of a key without waiting (key_order = pipelined). */
 #include "unit.h"

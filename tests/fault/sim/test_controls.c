@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Tests that the simulation's checks detect faults. Each test causes a fault on
  * purpose: it violates an assumption of the library, or falsifies the recorded

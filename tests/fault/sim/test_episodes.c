@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: slow_asan */
 /*
  * Runs simulations, called episodes, that mix all kinds of fault. The seeds that
  * once found bugs run first. The last test checks that each kind of event has

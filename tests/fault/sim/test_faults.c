@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Tests the ten faults that the design must withstand, numbered T1 to T10. Each
  * test makes one fault frequent, and most tests leave the other faults enabled. The

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests receipts in the simulation, with a broker that loses messages after it has
  * acknowledged them. */
 #include "unit.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Runs episodes with the options and the page size that `postbag setup --remote`
  * really writes. Only addresses, times and sizes are changed, and every simulated

@@ -37,8 +37,5 @@ postbag_wrap_sql(torture_statements)
 add_test(NAME torture_statements_share COMMAND torture_statements
   put own_transaction claim pull inbox_add open relay commands action)
 set_tests_properties(torture_statements_share PROPERTIES PROCESSORS 3 COST 1000)
+postbag_label(prove torture_statements_share)
 postbag_add_torture(selftest)
-
-postbag_label(prove torture_busy torture_own_memory torture_ports
-  torture_sqlite_memory torture_statements_share)
-postbag_label(search torture_statements)

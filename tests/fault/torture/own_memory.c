@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove slow_asan */
 /*
  * Tests how Postbag copes when it runs out of memory. Each trial makes a chosen
  * allocation fail in the library, its ports or its transport.

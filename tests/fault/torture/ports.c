@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Makes the functions of the port and of the transport fail, one at a time. */
 #include "fixture.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests how Postbag copes when SQLite runs out of memory. The trials make one of
  * SQLite's allocations after another fail. */
 #include <sqlite3.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: search */
 /*
  * Tests how the library handles a failed SQL statement. Each trial makes one
  * statement fail when it is prepared or run.

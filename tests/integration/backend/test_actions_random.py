@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate TIMEOUT=3600
 """Runs actions in C, Python and Node through random faults. The oracle is the
 hardware's own log: nothing moves twice, a command that ever shows as
 `answered` is done, and one that ever shows as `rejected` or `expired` never

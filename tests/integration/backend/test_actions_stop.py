@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest: C NAME=backend_actions_stop_c
+# ctest: Python NAME=backend_actions_stop_python
+# ctest: Node NAME=backend_actions_stop_node
+# ctest: TenMinutes prove NAME=backend_actions_ten_minutes
 """Twelve locks and a ten-minute action that can be stopped, in each language.
 In Python, the program is the example stoppable.py."""
 import json

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_alerts_postgresql
 """Tests which events alert, and which gateways come first. promtool applies
 the rules to the metrics of a real database."""
 import json

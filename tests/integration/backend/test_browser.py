@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite prove
+# ctest: Postgresql prove NAME=backend_browser_postgresql
 """Tests the fleet page in Chromium, at the screen widths of a desktop and of a
 phone, on a real SQLite and PostgreSQL with hand-written messages."""
 import contextlib

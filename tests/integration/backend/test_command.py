@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest: Short
+# ctest: Short NAME=backend_command_paho2 VIA=with_paho2.py
+# In the gate, test_recent.py runs Long on paho-mqtt 2.
+# ctest: Long search NAME=backend_command_long
 """Tests the program postbag-backend, with mosquitto and real gateways."""
 import argparse
 import contextlib

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests that gateways end up with the settings that the server has for them.
 The gateways run the settings examples, against two shared workers on
 PostgreSQL. A seeded random sequence changes settings, kills processes, and

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_deadlines_postgresql
 """Tests that the fleet page and `commands` show how long an unknown command
 can still run."""
 import contextlib

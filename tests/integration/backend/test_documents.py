@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql prove NAME=backend_documents_postgresql
 """Tests when the back end sends settings to a gateway, and how it shows them.
 
 A "document" is the set of values that one command sends to a gateway. In a

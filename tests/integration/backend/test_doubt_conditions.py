@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_doubt_conditions_postgresql
 """Has a scenario for each condition of doubts.py that test_held.py and
 test_doubts.py do not need. It uses a real SQLite and PostgreSQL, and mocks of
 the gateways."""

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Kills prove
+# ctest: Command prove NAME=backend_fleet_script
 """Tests that each message and command takes effect exactly once, although the
 gateways, the broker, PostgreSQL and the back-end workers are killed.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: elsewhere
 """Tests Django and SQLAlchemy projects that follow the manual's recipes.
 
 The tests need Django 4.2 and SQLAlchemy 2, which Debian 12 lacks.

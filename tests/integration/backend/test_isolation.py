@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite prove
+# test_recent.py runs the other class.
+# ctest: Postgresql elsewhere
 """Tests that 40 bad messages of one gateway do not hold up another gateway,
 for each way in which a handler can fail, block or end the process.
 

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Decoding Sqlite Short
+# The message of 100 MB misses its deadline if other tests take the CPU.
+# ctest: Postgresql Long prove NAME=backend_limits_long RUN_SERIAL=ON
 """No part of a message costs the worker unbounded time or memory, and the
 limits admit the largest messages of a gateway."""
 import base64

@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: SharedWorkers OldMqtt OldMqttEverywhere prove
+#   NAME=backend_lost_variants
+# ctest: Gateways Starter prove NAME=backend_lost_gateways
 """Tests what becomes of a command that is lost on its way, with real relays,
 mosquitto and the real back end."""
 import subprocess

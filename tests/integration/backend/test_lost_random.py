@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite gate
+# ctest: Outages prove NAME=backend_lost_random_outages
+# ctest: Postgresql prove NAME=backend_lost_random_postgresql
 """Sends commands to real relays through random faults, and checks what the
 server says about them against what has run:
 

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite Postgresql
+# ctest: Upgrade prove NAME=backend_messages_upgrade
 """The verb `messages` and its index, on a real SQLite and PostgreSQL."""
 import contextlib
 import io

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Short
+# In the gate, test_recent.py runs Long on paho-mqtt 2.
+# ctest: Long search NAME=backend_mistakes_long
 """Tests the back end with a new user's typical mistakes, and with examples
 pasted from the manual."""
 import contextlib

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Short
+# In the gate, test_recent.py runs Long on paho-mqtt 2.
+# ctest: Long search NAME=backend_operation_long
 """Tests what an operator of the back end uses: the readiness probe, metrics,
 alerts, options, logs, retention, the systemd unit and the Python wheel."""
 import contextlib

@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT
+# ctest: VIA=with_paho2.py
+# ctest: Workers prove NAME=backend_overload_paho1
+# This is for a mutant, whose test must end within a minute.
+# ctest: Workers.test_status_reports_a_slow_worker prove
+#   NAME=backend_overload_status
 """Tests how a worker notices that it is behind, and what follows from it."""
 import json
 import logging

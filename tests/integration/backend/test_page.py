@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite Postgresql
+# ctest: LargeSqlite LargePostgresql prove NAME=backend_page_large
+#   RUN_SERIAL=ON
 """The fleet page over HTTP, on a real SQLite and PostgreSQL."""
 import contextlib
 import html

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_page_commands_postgresql
 """What a command's page says, as the worker's parts take the command through
 its states. The tests use a real SQLite and PostgreSQL, and hand-written
 messages from a gateway."""

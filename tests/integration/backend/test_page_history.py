@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_page_history_postgresql
 """The fleet page's search, lists and alarms over HTTP, on a real SQLite and
 PostgreSQL, with hand-written messages from gateways."""
 import html

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
+# ctest: gate NAME=backend_properties_paho2 VIA=with_paho2.py
 """Compares the worker's reader of MQTT properties with paho's."""
 import collections
 import contextlib

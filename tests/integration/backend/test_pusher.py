@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite prove NAME=backend_pusher_sqlite
+# ctest: Postgresql prove NAME=backend_pusher_postgresql
 """Tests the process `postbag-backend push`, beside real workers."""
 import contextlib
 import http.client

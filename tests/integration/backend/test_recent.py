@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove TIMEOUT=3600 COST=500
 """Runs the back end's tests with packages that Debian 12 lacks: paho-mqtt 2
 and recent versions of psycopg, Django and SQLAlchemy.
 

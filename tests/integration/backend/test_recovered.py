@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_recovered_postgresql
 """After `recover`, the server shows the truth about real gateways."""
 import json
 import sys

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite gate
+# ctest: Postgresql prove NAME=backend_remote_relay_postgresql
 """Tests requests with mosquitto, real relays and real workers."""
 import json
 import os

@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Failover NAME=backend_failover
+# ctest: Verdicts prove NAME=backend_verdicts
+# ctest: Postgresql prove NAME=backend_restores_relay_postgresql
 """Tests `recover` with mosquitto and real relays."""
 import contextlib
 import json

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_running_postgresql
 """An action that outlasts its deadline raises no warning for a day. The tests
 use a real SQLite and PostgreSQL, and hand-written messages from a gateway."""
 import logging

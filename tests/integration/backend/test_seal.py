@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_seal_postgresql
 """Tests that a restore is a break, and that a deployment is none. It uses a
 real SQLite and PostgreSQL, and mocks of the gateways."""
 import contextlib

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_sending_postgresql
 """Tests `send_command`, and the manual's example of a payment. It uses a real
 SQLite and PostgreSQL, and hand-written messages from the gateway."""
 import hashlib

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Short
+# In the gate, test_recent.py runs Long on paho-mqtt 2.
+# ctest: Long search NAME=backend_settings_long
 """Tests that no option of the back end silently destroys or duplicates data,
 and that the back end's output is true and readable."""
 import ast

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Once NAME=backend_once
+# ctest: SmallDisk prove NAME=backend_small_disk
 """Tests a relay with the file from `postbag setup`, beside mosquitto and the
 real back end.  The class SmallDisk mounts a file system."""
 import os

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite gate TIMEOUT=3600
+# ctest: Postgresql gate NAME=backend_states_random_postgresql TIMEOUT=3600
 """Checks the rule for refunds through random faults: a command that shows as
 `expired` or `rejected` at any moment has not run, and does not run later.
 

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: VIA=with_paho2.py
+# ctest: Workers prove NAME=backend_survey_paho1
 """Tests what a worker learns from retained health reports."""
 import logging
 import tempfile

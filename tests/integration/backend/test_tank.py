@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql prove NAME=backend_tank_postgresql
 """Tests the starter's handler for the server, and the released one."""
 import contextlib
 import json

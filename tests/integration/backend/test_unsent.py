@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_unsent_postgresql
 """Tests when a command that is `unknown`, but has not run, gets its verdict.
 It uses a real SQLite and PostgreSQL, and mocks of the gateways."""
 import logging

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Sqlite
+# ctest: Postgresql NAME=backend_views_postgresql
 """The public views show the problems that `status` and the page show, also in
 a database that release 0.11.0 has created, or that the last release uses."""
 import contextlib

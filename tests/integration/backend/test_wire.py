@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: quick
 """Decoding keeps every byte, and a bad message does not affect others."""
 import json
 import random

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest: Short
+# ctest: Short NAME=backend_worker_paho2 VIA=with_paho2.py
+# ctest: Long prove NAME=backend_worker_long
 """Tests postbag-backend's workers with other workers, with slow handlers, and
 with brokers that set limits."""
 import contextlib

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: asan */
 /*
  * A property test of the configuration reader. It writes random values in
  * random spellings, and checks that the same values are read back.

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Runs the manual's commands for a backup and a restore, beside a writer and a
 relay that drains a backlog."""
 import contextlib

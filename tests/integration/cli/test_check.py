@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """postbag check: each finding, its grade, and the line that Nagios reads."""
 import json
 import re

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: quick slow_asan TIMEOUT=1800
 """Commands on a database without a relay."""
 import base64
 import json

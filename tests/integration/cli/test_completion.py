@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """What bash offers behind a command line that is not complete."""
 import functools
 import os

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: asan
 """The configuration of postbag relay: what is refused, and how."""
 import os
 import re

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: Healthy Unhealthy
+# ctest: WholeDay prove NAME=cli_day_whole TIMEOUT=3600 COST=1000
 """A healthy gateway reports no problem with any configuration file that
 Postbag ships or that `postbag setup` writes. The program day.c runs each
 gateway on a simulated clock."""
@@ -228,4 +230,4 @@ class Unhealthy(Case):
 
 
 if __name__ == "__main__":
-    unittest.main(defaultTest=["Healthy", "Unhealthy"])
+    unittest.main()

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """Tests the connection checks of `postbag setup` and `postbag doctor
 --end-to-end`, against mosquitto and postbag-backend."""
 import contextlib

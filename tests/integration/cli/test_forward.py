@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests forwarding between two real brokers, as configured by a [forward NAME]
 section."""
 import json

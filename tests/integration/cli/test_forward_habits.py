@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests forwarding with brokers that behave differently from mosquitto. A
 proxy in front of mosquitto imitates them."""
 import unittest

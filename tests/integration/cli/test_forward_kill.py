@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate slow_asan TIMEOUT=1800
 """No forwarded message is lost in outages, broker restarts and SIGKILLs of the
 relay. Each test kills the relay 5 times, or 100 times with POSTBAG_FULL=1 or
 POSTBAG_PROVE=1."""

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests forwarding when a broker refuses requests or imposes limits, and when
 writes to the database fail."""
 import sqlite3

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Runs the examples of docs/forwarding.md, with their addresses and paths
 replaced by those of the test."""
 import re

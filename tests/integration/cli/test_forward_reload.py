@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate threads
 """A reload of the configuration restarts only the parts that changed.
 Forwarding continues during the reload."""
 import os

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests that a refused [forward] section is told what it conflicts with, and
 that the advised remedies work with the file from `setup --remote`."""
 import re

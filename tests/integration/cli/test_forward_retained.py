@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """After an outage, both brokers end up with the same retained values. The
 relay does not resend values that have not changed."""
 import signal

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate TIMEOUT=1800
 """Postbag and a real mosquitto bridge forward the same messages for random
 topic rules.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate threads
 """Tests the options with which forwarding matches a mosquitto bridge: QoS 0,
 notifications of the link's state, and a low overhead in bytes."""
 import unittest

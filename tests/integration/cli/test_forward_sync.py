@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """The relay acknowledges a forwarded message only after its commit is synced,
 and several messages share one sync. The tests check this with strace."""
 import collections

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests forwarding between two real brokers: incoming messages, the options of
 a [forward] section, and the prevention of loops."""
 import os

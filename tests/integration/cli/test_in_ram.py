@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """`postbag doctor`, the health message and the relay's log all report a
 database in RAM, even if its path looks like persistent storage."""
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: asan
 """Tests arguments and payload files in the forms that people write by hand.
 Also tests CSV output."""
 import csv

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """A command's handler is not run again if its reply cannot be queued."""
 import contextlib
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove TIMEOUT=1800
 """A partition that is sized by docs/guides/disk.md keeps every message, and
 a full backlog fits beside the kept messages on any partition."""
 import contextlib

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# It needs much CPU time in the relay's thread, which has a low priority.
+# Beside other busy tests, that thread runs over ten times slower.
+# ctest: prove RUN_SERIAL=ON
 """Tests many dead letters, caused by too low a size limit in mosquitto.
 Postbag must keep them while there is room, but they must not fill the disk."""
 import os

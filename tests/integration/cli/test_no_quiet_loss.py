@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests each way in which a message can be dropped. The guide on
 monitoring lists them.
 

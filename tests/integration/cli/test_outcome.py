@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# A sanitizer does not allow LD_PRELOAD.
+# ctest if: NOT POSTBAG_SANITIZE
 """Commands whose COMMIT fails, so that nobody knows whether it holds."""
 import os
 import re

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """`status` and `check` say how many messages wait for which refused topic."""
 import time
 import unittest

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """postbag relay while another process keeps its database locked."""
 import sqlite3
 import unittest

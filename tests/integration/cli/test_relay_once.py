@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """postbag relay --once: what it sends, what it says, and when it ends."""
 import unittest
 

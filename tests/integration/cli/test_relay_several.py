@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """One relay for all databases that fit a pattern; and its log."""
 import os
 import signal

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """SIGTERM ends the relay in time, while another program has the write lock."""
 import os
 import signal

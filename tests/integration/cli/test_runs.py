@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests of `exec` programs that kill or stop the relay that runs them, and of
 child processes that such programs leave behind."""
 import collections

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests of full and failing disks under the conditions of a real service. The
 relay does not run as root, the file systems have their default options, and
 some tests restart the relay."""

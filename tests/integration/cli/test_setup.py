@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """Tests the configuration file and the database that `postbag setup` creates.
 Most tests use --offline and need no broker."""
 import configparser

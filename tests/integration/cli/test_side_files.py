@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests the files that Postbag creates next to a database, such as the WAL and
 the lock files: their owner and mode, and the error messages about them."""
 import glob

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """With the default limits, a small disk never stays full. The tests try to
 fill it with incoming messages, with the relay's records of retained values,
 and with copies of unconfirmed messages."""

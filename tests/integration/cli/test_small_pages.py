@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests databases with pages of 1 KiB, which `postbag setup` creates. Such a
 database must drain after it has filled a small disk. With sector padding, the
 relay must warn that the pages are too small."""

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: asan
 """What `status` says of a relay's live state, whatever stands in it.
 
 The file is written here as the relay writes it (src/engine/state_file.c), and the relay's

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: slow_asan
 """Tests the output that commands print only on a terminal, such as fitted
 tables and progress bars. Output for scripts must stay unchanged."""
 import fcntl

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_WITH_TLS
 """Tests that the relay and its --check refuse a TLS setting that waiting
 cannot cure, and wait for a file that may still arrive."""
 import os

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# It uses LD_PRELOAD, and alters a shared Paho with TLS.
+# ctest if: POSTBAG_WITH_TLS AND NOT POSTBAG_SANITIZE AND NOT POSTBAG_STATIC
+#   AND NOT CMAKE_CROSSCOMPILING
 """Runs the command with altered copies of the installed Paho. Each copy stands
 for a change that a later release could make."""
 import contextlib

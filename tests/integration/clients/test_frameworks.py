@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests the code in docs/guides/existing-application.md, by using it in real
 Django and Alembic projects."""
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests the Node client on the oldest Node and driver that it supports.
 
 micromamba installs that Node from conda-forge.  The driver is compiled without

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """Tests the clients on software that is newer than Debian 12's.
 
 The tests cover node:sqlite, Python's autocommit, and current frameworks.

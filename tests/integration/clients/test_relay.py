@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests a client library with the real relay and mosquitto.  The argument,
 Python or Node, selects the client."""
 import json

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: quick
 """Tests the Python client on the application's own database connections. A put
 must either be atomic with the application's writes, or raise an exception."""
 import asyncio

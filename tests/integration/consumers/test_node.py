@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove
 """The consumer in JavaScript.
 
 What it needs comes from npm, pinned by node/package-lock.json, into the build

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: gate
 """Tests that a whole backlog reaches consumer_sqlite.py, although mosquitto
 drops messages.
 
@@ -122,16 +123,16 @@ class Mqtt311(Backlog):
     version = 4
 
 
-def load_tests(loader, _tests, _pattern):
-    if rig.FULL:
-        names = ["Mqtt5", "Mqtt311"]
-    else:
-        names = ["Mqtt5.test_slow_back_end_gets_all_messages",
-                 "Mqtt311.test_back_end_that_starts_late_gets_all_messages",
-                 "Mqtt311.test_no_message_is_lost_if_the_broker_is_killed",
-                 "Mqtt311.test_lost_batches_are_resent",
-                 "Mqtt5.test_no_message_is_lost_if_a_back_end_is_killed"]
-    return loader.loadTestsFromNames(f"__main__.{name}" for name in names)
+def load_tests(loader, suites, _pattern):
+    in_ci = ("Mqtt5.test_slow_back_end_gets_all_messages",
+             "Mqtt311.test_back_end_that_starts_late_gets_all_messages",
+             "Mqtt311.test_no_message_is_lost_if_the_broker_is_killed",
+             "Mqtt311.test_lost_batches_are_resent",
+             "Mqtt5.test_no_message_is_lost_if_a_back_end_is_killed")
+    left_out = (Backlog,) if rig.FULL else (Backlog, Mqtt5, Mqtt311)
+    return loader.suiteClass(
+        test for suite in suites for test in suite
+        if type(test) not in left_out or test.id().endswith(in_ci))
 
 
 if __name__ == "__main__":

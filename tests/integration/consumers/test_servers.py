@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_WITH_TLS
+# ctest: Nats prove NAME=consumers_nats
+# ctest: Nginx prove NAME=consumers_nginx
 """The relay against NATS, and against mosquitto behind nginx and HAProxy.
 
     test_servers.py Nats|Nginx

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_DOXYGEN OR "$ENV{POSTBAG_FULL}" STREQUAL "1"
+# ctest: TIMEOUT=300 SKIP_RETURN_CODE=77
 """The reference by Doxygen is made without a warning, has every function of
 the headers and every option, and each has words.
 

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_WITH_TLS
 """Tests postbag-ca with its own CA, and with a CA that was made by hand.
 Its /etc is a folder of the test, and `systemctl` and `id` are mocks."""
 import subprocess

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_WITH_TLS
+# ctest: prove NAME=docs_follow_containers TIMEOUT=300 SKIP_RETURN_CODE=77
 """Follows the guide to containers, with Podman and runc in place of Docker.
 
 The test runs in its own network, mount and PID namespaces, so no container,

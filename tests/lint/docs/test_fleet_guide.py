@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# The first test with this lock installs the Debian that all of them use.
+# ctest if: POSTBAG_WITH_TLS
+# ctest: prove NAME=docs_follow_fleet TIMEOUT=1800 SKIP_RETURN_CODE=77
+#   RESOURCE_LOCK=machines COST=1000
 """Follows "Run a fleet" and the pages that it uses, on machines with a real
 systemd. The gateway gw1 runs the Python guide's program, and gw2 the starter.
 

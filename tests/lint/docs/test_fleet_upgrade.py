@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# The first test with this lock installs the Debian that all of them use.
+# ctest if: POSTBAG_WITH_TLS
+# ctest: prove NAME=docs_follow_fleet_upgrade TIMEOUT=1800 SKIP_RETURN_CODE=77
+#   RESOURCE_LOCK=machines COST=1000
 """A fleet of the last release follows "Upgrading" and falls back, while
 messages and commands keep flowing. Its server and gateways are those of that
 release's "Run a fleet", and keep their configuration throughout."""

@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# ctest: Short NAME=docs_follow_short TIMEOUT=900 SKIP_RETURN_CODE=77
+# ctest: OwnServer NAME=docs_follow_ownserver TIMEOUT=900 SKIP_RETURN_CODE=77
+# ctest: Long prove NAME=docs_follow_long TIMEOUT=900 SKIP_RETURN_CODE=77
+# ctest: NewRows prove NAME=docs_follow_newrows TIMEOUT=900 SKIP_RETURN_CODE=77
 """Runs the commands of the guides in docs/guides, each from start to end.
 
 The guides for Python and Node are run by the clients' tests instead, and the

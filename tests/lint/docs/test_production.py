@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest if: POSTBAG_INSTALL AND POSTBAG_WITH_TLS
+# ctest: TIMEOUT=600 SKIP_RETURN_CODE=77
 """Follows the page "To production" with an installed Postbag, and then kills
 the broker, the back end and the gateway."""
 import collections

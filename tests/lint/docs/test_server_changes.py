@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# The first test with this lock installs the Debian that all of them use.
+# ctest if: POSTBAG_WITH_TLS
+# ctest: prove NAME=docs_follow_server_changes TIMEOUT=1800 SKIP_RETURN_CODE=77
+#   RESOURCE_LOCK=machines COST=1000
 """A running server gets a clone, a spare, a monitor and ordinary changes,
 under a real systemd."""
 import re

@@ -1,4 +1,8 @@
 # SPDX-License-Identifier: MIT
+# The first test with this lock installs the Debian that all of them use.
+# ctest if: POSTBAG_WITH_TLS
+# ctest: prove NAME=docs_follow_server_faults TIMEOUT=1800 SKIP_RETURN_CODE=77
+#   RESOURCE_LOCK=machines COST=1000
 """The server's scripts meet mistakes and full disks, under a real systemd."""
 import re
 

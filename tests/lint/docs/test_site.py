@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: MIT
+# ctest: prove TIMEOUT=900 SKIP_RETURN_CODE=77
 """Builds the manual's site in a copy of the checkout, and reads it in
 Chromium from file://."""
 import json

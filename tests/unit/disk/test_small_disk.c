@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full */
 /* Tests how the relay's purge, checkpoints and free-space checks work together.
  * The simulated disk has a few MiB, and refuses writes when it is full. */
 #include "housekeeper_helpers.h"

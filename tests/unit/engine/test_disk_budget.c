@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests which data is deleted or refused when a small disk fills up, and which
  * data keeps its space. */
 #include "device.h"

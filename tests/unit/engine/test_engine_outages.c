@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Simulates outages of a day and of a month, on the virtual clock. An outage must
  * not use up any message's attempts or make it dead. All messages must be

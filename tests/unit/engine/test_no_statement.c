@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * SQLite statements fail at random for a while, and then SQLite works again.
  * During the failures, a step may report an error but must do no other harm.

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* Tests an engine that sends messages and receives commands on the same connection,
  * with a mock transport and a virtual clock. The tests cover what happens after a
  * command is refused, and which disconnects make a message a suspect. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Simulates a year of an unattended device on a small disk.  The seed determines
  * the traffic, and the order and length of the faults.  The clock jumps ahead

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* Tests detaching. A destination that lags far behind keeps the log from being
  * purged. The relay of another destination then drops the lagging one's backlog.
  * The dropped rows are recorded exactly, and the lagging destination resumes after

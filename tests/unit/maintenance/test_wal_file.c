@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* The relay enlarges the database and -shm files before the space is needed, and
  * truncates an oversized WAL. */
 #include <unistd.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick gate asan */
 /*
  * Tests one lane's ring buffer: first some hand-written cases, then many random
  * operations that are compared with a plain array. TEST_SEED=n repeats a run.

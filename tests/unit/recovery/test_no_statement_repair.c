@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * A relay repairs its database after damage, after a backup was restored, or after
  * rows were deleted.  These tests make each statement of a repair fail in turn.

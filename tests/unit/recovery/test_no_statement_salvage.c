@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Makes each SQL statement of a salvage fail in turn.  The salvage must stop if
  * memory runs out, and must report any unreadable data that it leaves out. */
 #include "failing_sql.h"

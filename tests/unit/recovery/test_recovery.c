@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* An unattended relay recovers from damaged pages.  The file is real, the
  * transport is a mock, and the clock is virtual. */
 #include <errno.h>

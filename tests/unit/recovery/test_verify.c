@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* Tests verify, which checks that the tables are consistent with each other. */
 #include "recovery/verify.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* Gives each column an invalid value, which verify must report. */
 #include "verify_world.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full */
 /*
  * Tests coalescing with a running relay. The newest value must always arrive, and
  * no older value may arrive after it. A value in flight must not be replaced. In

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /*
  * Tests expiry.  A message whose ttl_ms has passed is dropped instead of sent.  The
  * drop is counted in outbox_cursor and recorded in outbox_lost.  Later messages

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /*
  * Tests the expiry of messages without a usable timestamp, such as those inserted
  * with plain SQL.

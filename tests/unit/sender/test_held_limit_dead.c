@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests how many dead letters are kept.  A mock broker refuses each message on the
  * topic "big" as too large, and each one on "acl" as not authorized. */
 #include "db_invariants.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /*
  * Tests the limits on held messages.  At a limit, new messages wait in the log
  * in order, and sending resumes without an operator.

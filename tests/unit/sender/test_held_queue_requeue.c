@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick gate slow_asan */
 /* Tests the option dead_requeue_s, which requeues each dead message once. */
 #include <sqlite3.h>
 

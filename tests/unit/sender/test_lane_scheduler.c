@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick gate asan */
 /* Tests which lane sends next, and that every waiting lane gets its share. */
 #include "sender/lane_scheduler.h"
 #include "unit.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /*
  * Tests how a relay finds a message that makes it crash: which crash mark it writes
  * before a send, and when it sends only one row at a time.

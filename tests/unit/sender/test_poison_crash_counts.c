@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Tests a message that kills the process, and processes that are killed for
  * other reasons.  Each run is a child process on the virtual clock, which may

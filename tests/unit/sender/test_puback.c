@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full gate */
 /*
  * Tests what each result of a send does to its row: delivered, sent again, held
  * or dead.  Only a refusal by the broker counts as an attempt.

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick gate asan */
 /*
  * Tests what happens when the relay cannot write the result of a send to the
  * database.  If the database is busy, the relay writes the result later.  After any

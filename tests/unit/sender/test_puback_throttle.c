@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full gate */
 /*
  * Tests two refusals that need not be the message's fault: "quota exceeded" (0x97)
  * and "packet id in use" (0x91). The broker refuses either all messages, or always

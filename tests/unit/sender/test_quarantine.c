@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick gate asan */
 /* If the broker disconnects on one particular message, that message is held and
  * finally becomes dead.  If it disconnects on every message, no message dies. */
 #include "sender/sender.h"

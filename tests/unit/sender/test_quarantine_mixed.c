@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full gate */
 /*
  * Tests several kinds of poison message together. A poison message is one that the
  * broker never accepts. One kind causes a disconnect, one is never answered, and

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick gate asan */
 /*
  * Tests suspects when all messages have the same key. The broker never answers the
  * first message, and the others must wait behind it. So the relay cannot send

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /*
  * Tests the relay with three kinds of broker. The first never answers one
  * particular message. The second answers no message at all. The third disconnects

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: quick slow_asan */
 /* Tests receipts across restarts, and after the database is replaced by an older
  * copy without the relay's knowledge. */
 #include "mock_consumer.h"

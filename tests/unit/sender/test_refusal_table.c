@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full */
 /*
  * Tests that good messages get past bad ones, and that a wrong ACL or an outage
  * kills none.  The table crosses the broker's manner of refusing, the cause, the

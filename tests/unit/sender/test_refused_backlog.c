@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full */
 /* Tests that a backlog waits while the broker refuses it, as it does in an outage.
  * The tests use default options, a mock broker with an ACL, and simulated time. */
 #include <fnmatch.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests a broker that refuses a message by ending the connection.  The relay must
  * find out whether the topic is forbidden or only that message is bad.  The
  * messages of a forbidden topic wait, but a bad message becomes dead. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full gate */
 /* Tests that refused messages are kept with overflow = reject.  The tests use a
  * mock broker with an ACL, a mock disk, and simulated time. */
 #include "acl_broker.h"

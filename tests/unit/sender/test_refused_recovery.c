@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: full */
 /* Tests that a refused topic does not delay other topics, and that its messages
  * arrive without an operator once the broker allows it. */
 #include "acl_broker.h"

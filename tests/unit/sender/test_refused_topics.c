@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* ctest: prove */
 /* Tests that a wrong ACL on the broker does no more harm than an outage.  The tests
  * use default options, a mock broker with an ACL, a mock disk, and simulated
  * time. */
