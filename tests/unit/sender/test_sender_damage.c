@@ -115,7 +115,7 @@ static void zero_leaf_of_row(struct bench *b, int64_t n)
 static const char *live_state(struct relay *r)
 {
     static char text[2000];
-    FILE *f = fopen(r->e.live.path, "r");
+    FILE *f = fopen(r->e.state_file.path, "r");
     size_t len;
 
     assert_non_null(f);
