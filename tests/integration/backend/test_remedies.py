@@ -2,6 +2,8 @@
 """The remedies that `postbag-backend status` prints."""
 import contextlib
 import json
+import os
+import pty
 import re
 import shlex
 import socket
@@ -46,6 +48,21 @@ class Status(test_command.Case):
         return subprocess.run([*test_command.PROGRAM, "status", *words],
                               capture_output=True, text=True, check=True)
 
+    def on_terminal(self, *words):
+        """As `status`, but standard error is a very wide terminal."""
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        done = subprocess.run(
+            [*test_command.PROGRAM, "status", *words], stdout=subprocess.PIPE,
+            stderr=theirs, text=True, check=True,
+            env={**os.environ, "COLUMNS": "999"})
+        os.close(theirs)
+        done.stderr = ""
+        with contextlib.suppress(OSError):  # at the end of the output
+            while part := os.read(ours, 4096):
+                done.stderr += part.decode()
+        return done
+
     def report(self, gateway, *problems):
         scene.receive(self.db, health(
             gateway=gateway, problems=dict.fromkeys(problems, "WARNING")))
@@ -53,15 +70,21 @@ class Status(test_command.Case):
     def test_each_problem_has_one_line_outside_the_table(self):
         self.report("a", "dead", "paused")
         self.report("b", "paused", "sessions_lost")
-        done = self.status()
+        done = self.on_terminal()
         self.assertEqual(len(done.stdout.splitlines()), 3)
         lines = dict(line.split(": ", 1) for line in done.stderr.splitlines())
         self.assertEqual(len(done.stderr.splitlines()), 3)
         self.assertIn("`postbag-backend requeue a`", lines["dead"])
         self.assertIn("on the gateway: Run `postbag resume", lines["paused"])
         self.assertIn("for 24 hours after the event", lines["sessions_lost"])
-        done = self.status("-ojson")
+        done = self.on_terminal("-ojson")
         self.assertEqual((len(json.loads(done.stdout)), done.stderr), (2, ""))
+
+    def test_problems_of_gateways_give_cron_nothing_to_mail(self):
+        self.report("a", "dead")
+        done = self.status()
+        self.assertIn("dead", done.stdout)
+        self.assertEqual(done.stderr, "")
 
     def test_a_command_names_only_a_single_gateway_with_a_plain_name(self):
         for names in ("*",), ("a;b",), ("--yes",), ("a`b`",), ("a", "b"):
@@ -81,14 +104,14 @@ class Status(test_command.Case):
 
     def test_a_problem_of_a_later_release_has_a_remedy(self):
         self.report("a", "future")
-        self.assertRegex(self.status().stderr,
+        self.assertRegex(self.on_terminal().stderr,
                          "future: .* Upgrade the back end")
 
     def test_a_mistyped_name_does_not_lead_to_the_power_supply(self):
         with self.db.transaction():
             self.db.run("INSERT INTO postbag_command(gateway, name)"
                         " VALUES ('gw!', 'open')")
-        text = self.status().stderr
+        text = self.on_terminal().stderr
         self.assertRegex(text, "away: .* Check the spelling")
         self.assertNotIn("power", text)
 
