@@ -17,6 +17,14 @@ STDERR = 2
 log = logging.getLogger(__name__)
 
 
+def _block_sigterm() -> None:
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+
+
+def _unblock_sigterm() -> None:
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
+
+
 class Overdue(KeyboardInterrupt):
     """Interrupts a handler. psycopg cancels its query for this base class."""
 
@@ -41,6 +49,11 @@ class Watchdog:
         signal.signal(signal.SIGURG, self._raise_if_overdue)
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, self._stop)
+        # A handler must be able to terminate its forked child. SIGTERM is
+        # blocked during the fork, because the child would lose an early one.
+        os.register_at_fork(before=_block_sigterm,
+                            after_in_parent=_unblock_sigterm,
+                            after_in_child=self._release_child)
         self._needs_timer = True
         threading.Thread(target=self._watch, args=(tick, interrupt),
                          daemon=True).start()
@@ -64,6 +77,11 @@ class Watchdog:
     def _stop(self, *_: object) -> None:
         """A second signal ends the process at once."""
         self.stop_by = time.monotonic() + (0 if self.stop_by else STOP_S)
+
+    def _release_child(self) -> None:
+        if signal.getsignal(signal.SIGTERM) == self._stop:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        _unblock_sigterm()
 
     def _raise_if_overdue(self, *_: object) -> None:
         if (now := time.monotonic()) > self._due:

@@ -5,6 +5,7 @@
 """Tests postbag-backend's workers with other workers, with slow handlers, and
 with brokers that set limits."""
 import contextlib
+import os
 import random
 import re
 import shutil
@@ -24,6 +25,24 @@ from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
+FORKS = """
+import concurrent.futures, multiprocessing, os, time
+from pathlib import Path
+def pool(db, message):
+    child = multiprocessing.Process(target=time.sleep, args=[20])
+    child.start()
+    child.terminate()  # before the child has begun
+    child.join()
+    with multiprocessing.Pool(2) as children:
+        children.map(abs, [1, 2])
+def work():
+    Path("new").write_text(str(os.getpid()))
+    Path("new").rename("child")
+    time.sleep(20)
+def executor(db, message):
+    with concurrent.futures.ProcessPoolExecutor(1) as children:
+        children.submit(work).result()
+"""
 
 
 class Short(workers.Case):
@@ -41,6 +60,26 @@ class Short(workers.Case):
         self.assertEqual(self.count("effect"), count, worker.err())
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
+
+    def test_handler_can_terminate_its_forked_children(self):
+        Path("forks.py").write_text(FORKS)
+        worker = self.worker("--handler=forks:pool", "--handler-timeout=10")
+        self.feed(*"xxx")
+        self.wait_count("postbag_id", 3)
+        self.assertEqual(self.count("postbag_postponed"), 0)
+        self.assertEqual(self.count("postbag_dead"), 0)
+        self.assertEqual(worker.end(), 0)
+
+    def test_stop_that_ends_a_child_of_the_handler_postpones_its_message(self):
+        Path("forks.py").write_text(FORKS)
+        worker = self.worker("--handler=forks:executor")
+        self.feed("x")
+        rig.wait_for(Path("child").exists, "the child runs")
+        worker.signal(signal.SIGTERM)  # systemd signals each process
+        os.kill(int(Path("child").read_text()), signal.SIGTERM)
+        self.assertEqual(worker.popen.wait(rig.WAIT_S), 0)
+        self.assertEqual(self.count("postbag_dead"), 0)
+        self.assertEqual(self.count("postbag_postponed"), 1)
 
     def test_two_back_ends_each_get_all_messages_and_warn_of_each_other(self):
         first = self.worker("--alone")

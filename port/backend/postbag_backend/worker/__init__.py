@@ -20,6 +20,8 @@ What follows each kind of failure, and where that is decided:
 - The handler raises anything else. The message is dead. If earlier handlers of
   the group had effects, those commit first, and it gets another attempt
   (intake.py).
+- The handler raises while the worker stops. The message is postponed, since
+  the stop may be the cause (writer.py).
 - The commit fails, and no message is known as the cause. The group is halved
   until one arrival fails alone (intake.py).
 - The handler exceeds `--handler-timeout`. A signal interrupts it. If the
