@@ -114,7 +114,8 @@ class Gate(Project):
 
     def test_round_with_a_non_default_build_waits_for_background_builds(self):
         self.append("tests/prove/sections.py", """
-ROUNDS = (ROUNDS[0], (ROUNDS[1][0]._replace(build=PLAIN._replace(label="")),))
+OTHER = PLAIN._replace(labels=set())
+ROUNDS = (ROUNDS[0], (ROUNDS[1][0]._replace(build=OTHER),))
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 BUILDS_AHEAD = ("false", "until [ -e build/proof/a-a3.json ] || ((++n > 600));"
                 " do sleep 0.1; done", "sleep 1", "nice >build/niceness")

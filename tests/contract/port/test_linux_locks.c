@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* ctest: asan threads */
+/* ctest: quick asan threads */
 /* Tests the hook that makes a second copy of SQLite respect our locks, and that it
  * harms no healthy program.  The hook stays for good, so each case is a process. */
 #include <dirent.h>

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# ctest: Sqlite
+# ctest: Sqlite quick
 # ctest: Postgresql NAME=backend_doubts_postgresql
 """Tests when the server says that a command has never run. It uses a real
 SQLite and PostgreSQL, and hand-written messages from the gateways."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# ctest: Sqlite
+# ctest: Sqlite quick
 # ctest: Postgresql NAME=backend_running_postgresql
 """An action that outlasts its deadline raises no warning for a day. The tests
 use a real SQLite and PostgreSQL, and hand-written messages from a gateway."""

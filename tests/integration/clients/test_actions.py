@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: MIT
+# ctest: PythonInRealTime Node
+# ctest: Python quick NAME=clients_actions_python
 """test_actions.py Python|Node: what a client does with an action's commands.
 
 The tests store the commands, and check the names as a mock of the relay.
@@ -72,7 +74,7 @@ class MockRelay:
             " FROM inbox AS i LEFT JOIN inbox_reply AS r USING (arrival)")}
 
 
-class Actions(MockRelay):
+class Programs(MockRelay):
     def setUp(self):
         super().setUp()
         self.db.run("CREATE TABLE effect(id)")
@@ -106,6 +108,24 @@ class Actions(MockRelay):
         self.db.connection.backup(copy)
         return copy
 
+
+class InRealTime(Programs):
+    """A deadline passes here, so these cases are not for the quick tier."""
+
+    def test_nothing_begins_without_a_relay_that_knows_actions(self):
+        self.store("ok,patient")
+        app = self.launch()
+        self.wait_claimed(1)
+        self.store("ok,brief", expires_ms=2000)
+        app.wait_err("actions wait for a relay of release 0.13.0")
+        self.assertEqual(self.calls(), [])
+        self.check_names()
+        self.assertEqual(self.endings(), {"ok,patient": DONE, "ok,brief": (
+            "dead", "expired",
+            "no relay of release 0.13.0 or later was running", 1)})
+
+
+class Actions(Programs):
     def test_ending_of_run_decides_the_state(self):
         cases = {
             "ok": DONE, "value": DONE, "put": DONE,
@@ -205,18 +225,6 @@ class Actions(MockRelay):
         self.check_names()
         self.store("ok")
         self.assertEqual((self.endings(), self.calls()), ({"ok": EXPIRED}, []))
-
-    def test_nothing_begins_without_a_relay_that_knows_actions(self):
-        self.store("ok,patient")
-        app = self.launch()
-        self.wait_claimed(1)
-        self.store("ok,brief", expires_ms=2000)
-        app.wait_err("actions wait for a relay of release 0.13.0")
-        self.assertEqual(self.calls(), [])
-        self.check_names()
-        self.assertEqual(self.endings(), {"ok,patient": DONE, "ok,brief": (
-            "dead", "expired",
-            "no relay of release 0.13.0 or later was running", 1)})
 
     def test_killed_action_is_settled_before_the_next_and_not_repeated(self):
         self.store("crash")
@@ -419,7 +427,11 @@ class Python(Actions, languages.Python, languages.Case):
         self.start(script, self.db_path).wait_err("open during a fork")
 
 
-class Node(Actions, languages.Node, languages.Case):
+class PythonInRealTime(InRealTime, languages.Python, languages.Case):
+    pass
+
+
+class Node(Actions, InRealTime, languages.Node, languages.Case):
     pass
 
 
