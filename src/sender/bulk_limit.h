@@ -27,8 +27,6 @@ struct bulk_limit {
     uint32_t trip_packet;
     /* The shortest round trip that the transport reported; 0 if unknown. */
     uint32_t path_ms;
-    /* The time to transmit the last answered packet, at the rate that its PUBACK showed. */
-    uint32_t packet_ms;
     /* The size of a packet in flight that by itself exceeds the limit `bytes`, or 0
      * if there is none.  This packet is not counted against the limit. */
     uint32_t large;
@@ -42,9 +40,6 @@ struct bulk_limit {
      * The measurement is then repeated. */
     int is_in_doubt;
     int64_t measured_us;
-    int64_t puback_us; /* when the last PUBACK came */
-    /* Until this time, the link counts as unsteady, and may have a longer queue. */
-    int64_t unsteady_us;
 };
 
 /* Call for each new connection, with the duration of its handshake. */

@@ -15,6 +15,7 @@ struct path {
     struct slot slots[RING];
     int64_t puback_us[RING];
     int64_t now_us, free_us;
+    int64_t later_us; /* what `drain` adds to the round trip after a second */
     unsigned sent, answered;
 };
 
@@ -183,6 +184,8 @@ static int64_t drain(struct path *p, int64_t cycle_us, unsigned stall_every)
                 .flight = (uint32_t)p->window.packets};
             p->free_us = greater(p->free_us, p->now_us) + READING_US;
             int64_t due_us = p->free_us + FAR_US;
+            if (p->now_us > SECOND)
+                due_us += p->later_us;
             if (stall_every != 0 && p->sent % stall_every == 0)
                 due_us += 2 * FAR_US;
             last_us = greater(last_us, (due_us / cycle_us + 1) * cycle_us);
@@ -198,12 +201,11 @@ static int64_t drain(struct path *p, int64_t cycle_us, unsigned stall_every)
     return (int64_t)p->answered * READING / 60;
 }
 
-PLAIN_CASE(test_bulk_limit_keeps_the_queue_of_a_steady_link_short)
+PLAIN_CASE(test_bulk_limit_keeps_a_steady_link_busy)
 {
     struct path p = {0};
 
     assert_in_range(drain(&p, 1, 0), 9500, 10100);
-    assert_in_range(p.limit.bytes, 0, 15000);
 }
 
 PLAIN_CASE(test_bulk_limit_keeps_a_link_with_nagles_algorithm_busy)
@@ -211,7 +213,14 @@ PLAIN_CASE(test_bulk_limit_keeps_a_link_with_nagles_algorithm_busy)
     struct path p = {0};
 
     assert_in_range(drain(&p, 680 * MS, 0), 9500, 10100);
-    assert_in_range(p.limit.bytes, 0, 20000);
+}
+
+/* A target of two of the shortest round trips would take the longer one for a queue. */
+PLAIN_CASE(test_bulk_limit_keeps_the_link_busy_when_its_round_trip_grows)
+{
+    struct path p = {.later_us = 400 * MS};
+
+    assert_in_range(drain(&p, 1080 * MS, 0), 9500, 10100);
 }
 
 PLAIN_CASE(test_bulk_limit_keeps_a_lossy_link_busy)
