@@ -5,6 +5,8 @@
 #include "engine/postbag.h"
 
 enum { READ_BUSY_MS = 100, POLL_MIN_US = 2000, POLL_MAX_US = 200000 };
+/* A shorter drain could end before bulk has stopped waiting for the server's time. */
+enum { SHORT_DRAIN_MS = 20000 };
 
 struct drain {
     struct postbag *p;
@@ -99,6 +101,7 @@ int postbag_drain(struct postbag *p, uint32_t timeout_ms)
     if (err == POSTBAG_OK)
         err = port->wake_new(port->ctx, &d.timer);
     if (err == POSTBAG_OK) {
+        atomic_store(&p->engine.is_drain_short, timeout_ms < SHORT_DRAIN_MS);
         atomic_store(&p->engine.is_awaited, 1);
         postbag_wake(p);
         err = wait_for_delivery(&d, timeout_ms);

@@ -68,6 +68,7 @@ struct engine {
     int is_draining;    /* set by postbag_stop: send nothing new */
     atomic_int
         is_awaited; /* set by postbag_drain: send and save without delay */
+    atomic_int is_drain_short; /* the last drain has a short timeout */
 };
 
 /* Opens the engine.  Borrows `config` and `consumers`.  Takes ownership of the

@@ -103,8 +103,9 @@ void postbag__sender_link_down(struct sender *s);
  * their declarations.  It calls postbag__sender_hurry only when needed. */
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
 /* Ends the wait for a fuller batch, and makes the sender ask for receipts early.
- * Call it when the application is waiting for the backlog to be sent. */
-void postbag__sender_hurry(struct sender *s);
+ * Call it when the application is waiting for the backlog to be sent.  If it waits
+ * only briefly, set is_short. */
+void postbag__sender_hurry(struct sender *s, int is_short);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
 /* Saves the cursors if that is due, or at once if `force` is set. */

@@ -286,6 +286,27 @@ CASE(test_absent_back_end_causes_three_short_waits)
     }
 }
 
+/* Runs a program that puts a reading, drains and exits.  Returns the reading's delay. */
+static int64_t run_briefly(uint32_t drain_ms)
+{
+    const struct dated *reading = put_as(BY_C, "t", 0);
+
+    start_relay();
+    assert_int_equal(postbag_drain(world.d->p, drain_ms), POSTBAG_EAGAIN);
+    stop_relay();
+    assert_int_equal(reading->sends, 1);
+    return reading->sent_ms - reading->true_ms;
+}
+
+CASE(test_short_drain_sends_readings_although_the_back_end_is_away)
+{
+    (void)d;
+    world.is_back_end_away = 1;
+    assert_in_range(run_briefly(5000), 1500, 2000);
+    assert_in_range(run_briefly(19999), 1500, 2000);
+    assert_in_range(run_briefly(20000), 9500, 10000);
+}
+
 CASE(test_connect_with_a_sure_time_neither_waits_nor_asks)
 {
     (void)d;
