@@ -24,7 +24,7 @@ import sys
 # that receives.
 FOR_ANY_ENGINE = ("identity/identity_options|versions/order|template"
                   "|inbox_limit|inbox_retention|inbox_yield|retained"
-                  "|run_epoch")
+                  "|withdrawal/run_epoch")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
          "|engine/(reception|redelivery|registration)")
 ENGINE = ("engine/(?!writer_open$)|sender/|inbox/|maintenance/|recovery/"
