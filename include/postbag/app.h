@@ -146,7 +146,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_on_action(struct postbag_app *app,
  * @return as postbag_drain(); ESTATE (a transaction was not committed)
  * @note Call it on the thread that opened `app`.  After timeout_ms, it may wait
  *       up to another second for PUBACKs and live values, and 5 s for the write
- *       lock.  It also waits until running handlers and actions return.
+ *       lock.  It also waits until running handlers and actions return.  Commands
+ *       can still begin while it waits for the backlog.
  */
 POSTBAG_API int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms);
 
