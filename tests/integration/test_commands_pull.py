@@ -255,6 +255,25 @@ class PlainSql(rig.Case):
         puller.act(puller.next())
         self.assertEqual(self.names(), ["3", "1", "2"])
 
+    def test_retry_waits_no_longer_than_the_deadline(self):
+        puller = self.puller()
+        self.accept("1", expires_ms=60000)
+        puller.change(PUT_OFF, puller.next()["arrival"], delay_ms=300000,
+                      error="jam")
+        self.assertIsNone(puller.next())
+        puller.later_ms = 60000
+        self.assertIsNone(puller.next())
+        self.assertEqual(self.inbox("state, attempts"), [("dead", 1)])
+
+    def test_retry_after_the_deadline_still_waits_a_second(self):
+        puller = self.puller()
+        self.accept("1", expires_ms=60000)
+        row = puller.next()
+        puller.later_ms = 70000
+        puller.change(PUT_OFF, row["arrival"], delay_ms=300000, error="jam")
+        (wait_ms,), = self.inbox("due_ms - mono_ms")
+        self.assertTrue(71000 <= wait_ms < 170000, wait_ms)
+
     def test_next_is_found_by_seeks(self):
         plan = " ".join(row[3] for row in self.puller().db.execute(
             f"EXPLAIN QUERY PLAN {NEXT}", {"consumer": "app", **self.clock}))

@@ -363,6 +363,13 @@ class Handlers:
         self.once(wallMs=0, maxAttempts=2)
         self.assertEqual(self.effects(), ["other key", "same key"])
 
+    def test_retry_waits_no_longer_than_the_deadline(self):
+        arrived = mono_ms()
+        self.store("throw", mono_ms=arrived, expires_ms=120000)
+        self.once()
+        self.assertEqual(self.inbox("attempts, due_ms"),
+                         [(1, arrived + 120000)])
+
     def test_commands_expire_correctly_across_clock_jumps_and_reboots(self):
         # A time to live that is longer than this machine's uptime.
         days = mono_ms() + 48 * HOUR_MS

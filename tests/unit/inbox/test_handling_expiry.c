@@ -64,6 +64,30 @@ CASE(test_command_that_expires_before_its_retry_becomes_dead)
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
+/* Fails a command with a delay of at least 2 s, and then lets wait_ms pass. */
+static void fail_long(struct inbox_world *w, int64_t wait_ms)
+{
+    script.outcome = POSTBAG_RETRY;
+    w->consumers.list[0].max_attempts = 99;
+    temp_db_run(&w->t, "UPDATE inbox SET attempts = 5");
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(script.ran, 1);
+    world_pass_ms(w, wait_ms);
+}
+
+/* The command would otherwise hold up its key although the sender has given it up. */
+CASE(test_retry_waits_no_longer_than_the_deadline)
+{
+    deliver_for(w, "1", 10);
+    world_pass_ms(w, 8500);
+    fail_long(w, 1499);
+    assert_int_equal(world_run_one(w), 0);
+    world_pass_ms(w, 1);
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(script.ran, 1);
+    assert_int_equal(in_state(w, "dead"), 1);
+}
+
 CASE(test_jump_of_the_wall_clock_does_not_expire_a_command)
 {
     w->wall_ms = 60000; /* the wall clock is not set, so it says 1970 */
