@@ -213,9 +213,10 @@ static int check_progress(struct file_witness *w)
     /* A damaged inbox must not keep the relay from sending. */
     if (found != 1)
         return found == POSTBAG_ECORRUPT ? POSTBAG_OK : found;
-    int err = progress < w->progress || runs < w->runs
-                  ? postbag__restored_note(w->db)
-                  : POSTBAG_OK;
+    int has_gone_back = progress < w->progress || runs < w->runs;
+    int err = has_gone_back ? postbag__restored_note(w->db) : POSTBAG_OK;
+
+    w->must_replace |= has_gone_back;
     if (err == POSTBAG_OK) {
         w->progress = progress;
         w->runs = runs;
@@ -313,6 +314,7 @@ static int write_record(struct file_witness *w, int is_new_stream)
 
     if (err != POSTBAG_OK || !is_new_stream)
         return err;
+    w->must_replace = 1;
     return postbag__exec(w->db, "UPDATE outbox_meta SET value = randomblob(16)"
                                 " WHERE key = '" META_STREAM "'");
 }
@@ -432,8 +434,9 @@ static int write_note(struct file_witness *w, const char **reason_out)
     *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__side_overwrite(
+    err = (w->must_replace ? postbag__side_replace : postbag__side_overwrite)(
         w->port, postbag__db_path(w->db), w->path, text, len, &why);
+    w->must_replace &= err != POSTBAG_OK;
     *reason_out = postbag__side_reason(&why);
     return err;
 }

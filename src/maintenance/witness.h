@@ -67,6 +67,9 @@ struct file_witness {
     struct witness_note current;
     int64_t next_us; /* earliest time to rewrite <db>-witness */
     int is_failure_logged;
+    /* Set while <db>-witness contradicts the database, so that a power cut would show the
+     * same restore again.  A rename reaches the disk sooner than a write in place. */
+    int must_replace;
     /* The seq that <db>-witness held at the last check for a restore, or 0 if that
      * file did not match the database.  A lower seq is never written to the file.
      * This guards against a damaged log, which can report a seq that is too low. */

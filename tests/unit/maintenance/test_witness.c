@@ -285,6 +285,24 @@ CASE(test_witness_file_is_overwritten_in_place)
     assert_int_equal(noted(b), 3);
 }
 
+/* After a power cut, the old text would show the same restore or copy again. */
+CASE(test_witness_file_is_renamed_once_after_a_new_stream)
+{
+    b->w.sim.port.overwrite_file = postbag_linux_port()->overwrite_file;
+    run_relay_once(b);
+    unsigned before = b->w.sim.calls[SIM_REPLACE_FILE];
+
+    sql_run(b->w.t.app,
+        "UPDATE outbox_meta SET value = randomblob(16) WHERE key = 'stream'");
+    struct relay *r = again(b);
+    assert_has(r->log, "new stream");
+    assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before + 1);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 700 * 1000);
+    assert_int_equal(noted(b), 4);
+    assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before + 1);
+}
+
 CASE(test_failure_to_write_the_witness_file_is_logged_once)
 {
     const char *told;
