@@ -82,17 +82,32 @@ CASE(test_delayed_answer_is_saved_at_once_for_a_drain)
     assert_int_equal(confirmed(b), 2);
 }
 
-CASE(test_delayed_answer_is_not_kept_from_a_standby_that_drains)
+static void drain_from_standby(struct bench *b)
 {
     static struct relay standby;
-    struct relay *r = ask_late(b);
 
     relay_init(&standby, &b->w);
     relay_open(&standby);
     standby.e.is_awaited = 1;
     relay_step(&standby);
     relay_close(&standby);
+}
+
+CASE(test_delayed_answer_is_not_kept_from_a_standby_that_drains)
+{
+    struct relay *r = ask_late(b);
+
+    drain_from_standby(b);
     serve_s(r, 3 + 10); /* the answer, and ack_delay_ms */
+    assert_int_equal(confirmed(b), 2);
+}
+
+CASE(test_delayed_answer_is_saved_when_a_standby_begins_to_drain)
+{
+    struct relay *r = confirm_late(b);
+
+    drain_from_standby(b);
+    serve_s(r, 2);
     assert_int_equal(confirmed(b), 2);
 }
 
