@@ -241,6 +241,16 @@ class File(SetupCase):
         result = self.run_cli("relay", "--check", "-c", self.ini)
         self.assertEqual((result.returncode, result.stderr), (OK, b""))
 
+    def test_advice_to_switch_receipts_on_leads_to_a_valid_file(self):
+        out = self.setup("--name", "gw1")
+        self.assertIn('delete the line "receipt_topic = none"', out)
+        text = self.text().replace("\nreceipt_topic = none\n", "\n")
+        self.write(self.ini, text.replace("\n# receipt_", "\nreceipt_"))
+        self.assertEqual(options(self.text())["receipt_topic"],
+                         "gw/gw1/receipts")
+        result = self.run_cli("relay", "--check", "-c", self.ini)
+        self.assertEqual((result.returncode, result.stderr), (OK, b""))
+
     def test_setup_creates_no_database_if_the_device_name_is_a_variable(self):
         out = self.setup("--name", "${device}", "--owner", "firmware",
                          "--password-file", "/${device}/${x}")
