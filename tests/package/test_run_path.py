@@ -18,8 +18,8 @@ def run_path(build, prefix):
                    check=True, stdout=subprocess.DEVNULL)
     script = Path(build, "src/cli/cmake_install.cmake").read_text("utf-8")
     # That line is missing if the command has no RPATH in the build tree.
-    found = re.search(r'NEW_RPATH "(.*)"', script)
-    return found[1].replace("\\", "") if found else ""
+    found = re.search(r"NEW_RPATH \[\[(.*)]]", script)
+    return found[1] if found else ""
 
 
 class RunPath(unittest.TestCase):
