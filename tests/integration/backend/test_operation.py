@@ -200,6 +200,9 @@ class Short(Case):
         self.assertGreaterEqual(int(unit["RestartSec"]), 30)
         self.assertEqual(unit["StartLimitIntervalSec"], "0")
 
+    def test_systemd_unit_stops_the_worker_before_its_children(self):
+        self.assertIn("\nKillMode=mixed\n", UNIT.read_text())
+
     def test_wheel_contains_the_package_licence_and_readme(self):
         self.call("-c", f"import os; os.chdir({str(backend.PACKAGE)!r});"
                   " import wheel_builder;"
