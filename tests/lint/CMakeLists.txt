@@ -29,7 +29,7 @@ if(TARGET postbag_cli)
   lint_test(board_conf ${here}/board_conf $<TARGET_FILE:postbag_cli>)
 endif()
 
-lint_test(lint_musl ${here}/musl ${CMAKE_C_COMPILER})
+lint_test(lint_musl ${here}/musl ${CMAKE_C_COMPILER} ${PROJECT_BINARY_DIR})
 lint_test(lint_scripts ${python} ${here}/scripts.py)
 lint_test(lint_mutants ${python} ${here}/../fault/mutants/run --check)
 lint_test(lint_tally ${python} ${here}/test_tally.py)
