@@ -12,6 +12,7 @@
  * Unlocking does not delete the file.  If it did, one process could lock the
  * deleted file while another locks a new file of the same name.
  */
+#include <assert.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -76,8 +77,12 @@ static int open_listed(struct postbag_lock *l, const char *path)
     int fd = open(
         path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, S_IRUSR | S_IWUSR);
 
-    if (fd < 0)
-        return errno;
+    if (fd < 0) {
+        int cause = errno;
+
+        assert(cause != 0);
+        return cause;
+    }
     l->file = postbag__linux_descriptor(fd);
     l->file.fd = fd;
     (void)pthread_mutex_lock(&mutex);

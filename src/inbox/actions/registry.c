@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Keeps the list of a program's actions, and stores their names for the relay. */
+#include <assert.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -116,6 +117,7 @@ int postbag__actions_add(struct actions **all, struct db *db,
         postbag__free(a);
         return err;
     }
+    assert(*all != NULL);
     memcpy(a->name, name, size);
     a->parts = *parts;
     a->consumer = (struct consumer){.name = ACTION_CONSUMER,
