@@ -56,6 +56,9 @@ class Drain(contextlib.ExitStack):
             "/usr/bin/python3", "-B", program, "127.0.0.1",
             str(self.broker.port), "consumer", "#", self.backend]))
         self.broker.wait_err("Sending SUBACK to consumer")
+        # Without a synchronized clock, each message has one more attribute.
+        run("cc", "-shared", "-fPIC", "-o", "mock_ntp.so",
+            f"{ROOT}/tests/support/mock_adjtimex.c", cwd=self.folder)
 
     def keep(self, process):
         self.callback(process.clean_up)
@@ -67,7 +70,8 @@ class Drain(contextlib.ExitStack):
 
     def relay(self, *wrapper):
         """Runs until everything is delivered and, with receipts, confirmed."""
-        run(*wrapper, POSTBAG, "relay", "--config", "gw.ini", "--once",
+        run(*wrapper, "env", "MOCK_TIMEX=0 1000", "LD_PRELOAD=./mock_ntp.so",
+            POSTBAG, "relay", "--config", "gw.ini", "--once",
             cwd=self.folder, timeout=PATIENCE_S)
 
     def queue(self, messages, uri):
