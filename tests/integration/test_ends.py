@@ -247,17 +247,15 @@ class Ends(rig.Case):
         second.wait_err("relay owns destination main, epoch 2")
         self.put_some()
         self.database().wait_settled()
-        proof.say("F28_fork", 1)
-        # the control: who is killed leaves the lock to the child
+        # A firmware that is killed leaves no lock to its child.
         _, forked = self.children(second, 1)
         second.kill()
         third = self.firmware(broker.uri())
-        third.wait_err("standing by")
-        waits = "main, epoch 3" not in third.err()
-        proof.control("F28_fork", "lock_left_to_the_child", waits, 1)
-        self.assertTrue(waits)
-        self.end_child(forked)
         third.wait_err("relay owns destination main, epoch 3")
+        self.assertNotIn("standing by", third.err())
+        os.kill(forked, 0)  # it is there
+        proof.say("F28_fork", 2)
+        self.end_child(forked)
         self.assertEqual(third.end(), 0)
 
 
