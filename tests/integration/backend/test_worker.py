@@ -337,8 +337,8 @@ class Long(workers.Case):
         shutil.copy("app.py", "old")
         self.starts += 1
         worker = self.keep(rig.Process(self.folder, f"old{self.starts}", [
-            sys.executable, "-m", "postbag_backend", "run", STORE, "--db",
-            self.url, self.mosquitto.uri()], cwd="old"))
+            sys.executable, "-m", "postbag_backend", "run", STORE, "--shared",
+            "--db", self.url, self.mosquitto.uri()], cwd="old"))
         worker.wait_err("subscribed")
         return worker
 
