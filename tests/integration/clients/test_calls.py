@@ -245,8 +245,9 @@ class Node(languages.Node, languages.Case):
             self.skipTest("not permitted: a namespace")
         subprocess.run(
             [*unshare, *self.PROGRAM, "-e", "const p = require('postbag'),"
-             " db = p.connect(process.argv[1]);"
-             " p.transaction(db, () => p.put(db, 't', 'x'))", self.db_path],
+             " db = require(process.argv[1]).connect(process.argv[2]);"
+             " p.transaction(db, () => p.put(db, 't', 'x'))",
+             HERE / "driver.js", self.db_path],
             env={**os.environ, **self.env}, check=True, timeout=rig.WAIT_S)
         self.assertAlmostEqual(
             self.db.value("SELECT mono_ms FROM outbox") / 1000,
