@@ -74,6 +74,12 @@ void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq)
             uncount(&m->marks[i]);
 }
 
+void postbag__marks_note_unsent(struct crash_marks *m, int which, int64_t seq)
+{
+    if (m->marks[which].seq == seq)
+        uncount(&m->marks[which]);
+}
+
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq)
 {
     m->marks[which].is_open = 0;

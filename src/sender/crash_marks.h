@@ -83,6 +83,8 @@ void postbag__marks_note_send(
  * during this send cannot be another row's fault.  So this function takes back
  * every crash that was counted in advance against another row. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
+/* Call if the row is not sent after all.  A later save then blames no crash on it. */
+void postbag__marks_note_unsent(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);
 /* Call after saving a lane's cursor.  Clears the lane's crash mark if the cursor

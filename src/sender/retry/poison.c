@@ -378,5 +378,9 @@ int postbag__poison_mark(
     err = postbag__held_queue_save_row(r->held, seq);
     if (err == POSTBAG_OK)
         err = postbag__cursor_save(r->cursor, 0, 1);
-    return err == POSTBAG_OK ? postbag__held_queue_trim(r->held) : err;
+    if (err == POSTBAG_OK)
+        err = postbag__held_queue_trim(r->held);
+    if (err != POSTBAG_OK)
+        postbag__marks_note_unsent(m, which, seq);
+    return err;
 }

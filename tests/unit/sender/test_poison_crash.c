@@ -282,6 +282,27 @@ CASE(test_crash_does_not_count_against_an_unsent_row)
         "3|6");
 }
 
+/* The lock puts the send off, and the pause then prevents it. */
+CASE(test_crash_does_not_count_against_a_row_whose_send_was_put_off)
+{
+    struct relay *r = &b->r;
+
+    relay_put(r, "t", 1);
+    crash_in_flight(b, 3);
+    (void)bench_up(b);
+    sql_run(b->w.t.app, "BEGIN IMMEDIATE");
+    fake_lose(r->out, POSTBAG_ELINK, 0);
+    relay_idle_ms(r, 10000);
+    sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = 1; COMMIT");
+    sql_run(b->w.t.app, "BEGIN IMMEDIATE");
+    relay_idle_ms(r, 10000);
+    sql_run(b->w.t.app, "COMMIT");
+    relay_idle_ms(r, 3000);
+    assert_int_equal(r->out->in_flight, 0);
+    crash_relay(b);
+    assert_string_equal(stored_crash_mark(b, 0), "1|2");
+}
+
 CASE(test_sending_one_row_at_a_time_continues_after_a_further_crash)
 {
     struct relay *r = &b->r;
