@@ -161,6 +161,8 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
         heads = _due(db, queue)
         if queue is QUEUE and any(not sends for _, sends, _ in heads):
             seal.renew(db)
+            # A command may have been committed since _give_up.
+            replies.apply_kept(db, "waiting")
         for number, sends, is_structured in heads:
             # Once structured, always: other content would be a conflict.
             binary = mqtt5 and not is_structured
