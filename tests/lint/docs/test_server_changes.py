@@ -189,8 +189,9 @@ class StoppedWorker(Case):
     def assert_loses_nothing(self, *changes):
         self.add_gateway()
         gateway = self.python.shell
-        gateway.run("sed -i /^receipt_/d /etc/postbag/gateway.ini && systemctl"
-                    " restart postbag-relay@gateway")
+        gateway.run("sed -i 's/^receipt_topic .*/receipt_topic = none/'"
+                    " /etc/postbag/gateway.ini"
+                    " && systemctl restart postbag-relay@gateway")
         self.shell.run("systemctl stop postbag-backend@main")
         for change in changes:
             self.shell.commands(change)
