@@ -16,6 +16,8 @@ POLL_S = .2
 # complete, and PATIENCE_S applies otherwise.
 PATIENCE_S = 8
 STALL_S = 20
+# After a connect, a host without NTP waits this long for the server's time.
+TIME_WAIT_S = 10
 # A slowed purge must delete this many rows in PATIENCE_S. That is a quarter of
 # its pace, which leaves time for the stalls of a card.
 PURGE_PROGRESS_ROWS = 256
@@ -201,14 +203,22 @@ class Episode:
         self.has_waited_in_vain |= not self._record(lasting(
             lambda: model.unbounded_log(trails, relay.state()), PATIENCE_S,
             lambda: self._purge_progress(relay.state())))
+        dating_s = self._time_wait_s(relay)
         if proxy.is_up and not proxy.refuse.share:
             self.has_waited_in_vain |= not self._record(lasting(
-                lambda: model.held_up(self._view(relay)), PATIENCE_S,
-                lambda: relay.state().acked))
+                lambda: model.held_up(self._view(relay)),
+                dating_s + PATIENCE_S, lambda: relay.state().acked))
         if self.plan.way:
             bound = model.wait_bound(self._view(relay), proxy.refuse.covers)
             self.has_waited_in_vain |= not self._record(
-                lasting(lambda: self._kept_waiting(relay), bound))
+                lasting(lambda: self._kept_waiting(relay), dating_s + bound))
+
+    def _time_wait_s(self, relay):
+        """How long the relay may still wait for an absent back end's time."""
+        if ("receipt_topic" not in relay.applied
+                or self.world.consumer.is_running()):
+            return 0
+        return max(0, relay.proxy.connected_at + TIME_WAIT_S - time.time())
 
     def _purge_progress(self, state):
         """On a card, an application commits all the time. The relay then
