@@ -217,14 +217,19 @@ class Actions(Programs):
         self.assertEqual(self.calls(), ["run hold"])
 
     def test_command_whose_deadline_passes_in_the_commit_does_not_begin(self):
-        self.launch()
-        rig.wait_for(self.unchecked, "the program has registered")
+        """Both commands are counted in one transaction. The trigger leaves the
+        first one a millisecond, and takes far longer for the second."""
+        self.store("ok")
+        self.store("ok,next", name="drain")
+        self.launch(names=["dose", "drain"])
+        self.wait_claimed(2)
         self.db.run("CREATE TRIGGER mock_delay AFTER UPDATE OF runs"
                     " ON inbox_action BEGIN UPDATE inbox SET expires_ms = 1,"
-                    " mono_ms = 0; END")
+                    " mono_ms = 0 WHERE id = 'ok';"
+                    " SELECT randomblob(20000000); END")
         self.check_names()
-        self.store("ok")
-        self.assertEqual((self.endings(), self.calls()), ({"ok": EXPIRED}, []))
+        self.assertEqual(self.endings(), {"ok": EXPIRED, "ok,next": DONE})
+        self.assertEqual(self.calls(), ["run ok,next"])
 
     def test_killed_action_is_settled_before_the_next_and_not_repeated(self):
         self.store("crash")
