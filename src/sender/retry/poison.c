@@ -378,9 +378,8 @@ int postbag__poison_mark(
     err = postbag__held_queue_save_row(r->held, seq);
     if (err == POSTBAG_OK)
         err = postbag__cursor_save(r->cursor, 0, 1);
-    if (err == POSTBAG_OK)
-        err = postbag__held_queue_trim(r->held);
-    if (err != POSTBAG_OK)
+    /* A saved mark stays, so that the next attempt needs no write. */
+    if (postbag__marks_are_unsaved(m))
         postbag__marks_note_unsent(m, which, seq);
-    return err;
+    return err == POSTBAG_OK ? postbag__held_queue_trim(r->held) : err;
 }

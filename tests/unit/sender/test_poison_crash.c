@@ -303,6 +303,28 @@ CASE(test_crash_does_not_count_against_a_row_whose_send_was_put_off)
     assert_string_equal(stored_crash_mark(b, 0), "1|2");
 }
 
+CASE(test_marked_row_is_sent_although_dead_letters_cannot_be_trimmed)
+{
+    struct relay *r = bench_up(b);
+
+    relay_put(r, "no", 3);
+    relay_run_ms(r, 10);
+    (void)fake_settle_all(r->out, 0x99);
+    relay_run_ms(r, 3000);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 10);
+    crash_relay(b);
+    sql_run(b->w.t.app, "CREATE TRIGGER mock_fault BEFORE DELETE ON outbox_held"
+                        " BEGIN SELECT json('malformed'); END");
+    r->options.dead_max_rows = 1;
+    relay_open(r);
+    relay_idle_ms(r, 10000);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 3);
+    assert_int_equal(r->out->in_flight, 1);
+    sql_run(b->w.t.app, "DROP TRIGGER mock_fault");
+}
+
 CASE(test_sending_one_row_at_a_time_continues_after_a_further_crash)
 {
     struct relay *r = &b->r;
