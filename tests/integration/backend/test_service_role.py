@@ -15,6 +15,7 @@ GRANTS, = re.findall(r"CREATE ROLE shop[^`]*",
                      pages.read("docs/guides/access.md"))
 CANCEL, = re.findall("`(UPDATE postbag_command SET expires_ms[^`]*)`",
                      pages.read("docs/commands.md"))
+CANCEL = re.sub("id = '[^']*'", "id = 'run-17'", CANCEL)
 INPUTS = {"id", "gateway", "name", "payload", "content_type", "key",
           "expires_ms", "structured"}
 WRITABLE = """SELECT relname, attname, kind FROM pg_class AS c
@@ -93,15 +94,23 @@ class New(test_restores_relay.Case):
         self.run_worker()
         self.sql("INSERT INTO postbag_gateway(name) VALUES ('a')")
         self.sql("INSERT INTO postbag_inbox_mark VALUES ('a', '9f9f9f-1-0')")
-        self.as_shop("send a pump --id x --ttl 4s")
+        self.as_shop("send a pump --id x --ttl 1h")
         self.as_shop("cancel a x")
-        self.as_shop("send a start --id run-17 --ttl 2s")
+        self.as_shop("send a start --id run-17 --ttl 1h")
         self.run_as_shop(CANCEL)
+        for command in "x", "run-17":
+            self.wait_state(command, "unknown")
+        self.assertCountEqual(self.sql(
+            "SELECT id FROM postbag_unsent JOIN postbag_deadline AS d"
+            " USING (id) WHERE deadline_ms = d.expires_ms"),
+            [("x",), ("run-17",)])
+        # This stands for the wait of an hour.
+        self.sql("UPDATE postbag_unsent SET deadline_ms ="
+                 " date_part('epoch', now()) * 1000")
         for command in "x", "run-17":
             self.wait_state(command, "expired")
         self.assertEqual(self.sql(
-            "SELECT id FROM postbag_command JOIN postbag_deadline AS d"
-            " USING (id) WHERE settled_ms < d.expires_ms"), [])
+            "SELECT id FROM postbag_command WHERE sends > 0"), [])
 
     def test_role_writes_no_state_and_no_proof(self):
         self.assertEqual(
