@@ -402,7 +402,7 @@ class Actions(Programs):
         if os.geteuid() == 0:
             rig.need("setpriv")
             self.PROGRAM = ("setpriv", "--bounding-set=-dac_override",
-                            *self.PROGRAM)
+                            "--inh-caps=-dac_override", *self.PROGRAM)
         app = self.launch()
         self.assertEqual(app.popen.wait(rig.WAIT_S), 1)
         self.assertIn("-actions: attempt to write a readonly", app.err())
