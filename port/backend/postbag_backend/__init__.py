@@ -7,4 +7,4 @@ from .sending import UntrustedMessage, send_command
 
 __all__ = ["Handler", "Message", "RetryLater", "UntrustedMessage", "in_order",
            "send_command"]
-__version__ = "0.13.0"
+__version__ = "0.14.0"

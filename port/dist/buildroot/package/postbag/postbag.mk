@@ -7,7 +7,7 @@
 # SPDX-License-Identifier: MIT
 
 # The sources are those of the checkout that this tree lies in.
-POSTBAG_VERSION = 0.13.0
+POSTBAG_VERSION = 0.14.0
 POSTBAG_SITE = $(BR2_EXTERNAL_POSTBAG_PATH)/../../..
 POSTBAG_SITE_METHOD = local
 POSTBAG_OVERRIDE_SRCDIR_RSYNC_EXCLUSIONS = --exclude /build
