@@ -489,7 +489,7 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
         "   FROM json_each(postbag_json(ifnull(?10, '{}')))"
         "   WHERE " HEADER_IS_SENT "))",
         SQL_TEXT(a->id), SQL_TEXT(a->source), SQL_TEXT(a->type),
-        SQL_TEXT(a->time), SQL_TEXT(a->sequence), SQL_TEXT(row->key),
+        SQL_TEXT(a->time), SQL_TEXT(a->sequence), SQL_TEXT(a->key),
         SQL_TEXT(a->key_version), SQL_TEXT(content_type_of(row, data.form)),
         SQL_TEXT(expiry_of(row, a->put_ms, expiry)), SQL_TEXT(headers),
         SQL_INT(data.form), SQL_TEXT_N(data.bytes, data.len),

@@ -20,7 +20,8 @@
 /* The event attributes that Postbag sets.  A NULL attribute is omitted. */
 struct attributes {
     char id[37], when[RFC3339_SIZE], sequence[64], version[24];
-    const char *source, *type, *key_version, *replay, *time, *time_quality;
+    const char *source, *type, *key, *key_version, *replay;
+    const char *time, *time_quality;
     int64_t put_ms; /* the value of `time`, or 0 */
 };
 

@@ -59,6 +59,13 @@ CASE(test_minimal_row_gets_the_required_cloudevents_attributes_on_mqtt5)
     assert_int_equal(p->f.is_text, 1);
 }
 
+CASE(test_empty_key_is_omitted_on_mqtt5)
+{
+    build_frame_ok(
+        p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, key", "'t', '', ''");
+    assert_null(strstr(properties(p), "partitionkey"));
+}
+
 CASE(test_replayed_message_has_the_replay_property_on_mqtt5)
 {
     build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");

@@ -70,6 +70,13 @@ CASE(test_event_includes_the_key_version)
     assert_string_equal(json(p, "$.keyversion"), "none");
 }
 
+CASE(test_event_omits_an_empty_key)
+{
+    build_frame_ok(
+        p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, key", "'t', '', ''");
+    assert_string_equal(json(p, "$.partitionkey"), "none");
+}
+
 CASE(test_replayed_event_has_the_replay_attribute)
 {
     build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', ''");
