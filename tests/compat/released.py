@@ -6,11 +6,9 @@ To skip building the last release's `postbag` command, set
 POSTBAG_RELEASE_COMMAND to the path of an existing one.
 """
 import os
-import re
 import subprocess
 import sys
 import unittest
-from pathlib import Path
 
 import git_history
 import release
@@ -47,13 +45,6 @@ def backend(version=LAST):
     """Returns the words that start a release's `postbag-backend`."""
     return ["env", "-C", source(version) / "port/backend", sys.executable,
             "-B", "-m", "postbag_backend"]
-
-
-def roll_back_file(path: Path) -> None:
-    """Takes the step of "Rolling back" for a file from today's `setup`."""
-    text = path.read_text("utf-8")
-    path.write_text(re.sub(r"(?m)^(yield_to_narrower|topic_prefixes) = .*\n",
-                           "", text), "utf-8")
 
 
 def only_in_proof(*classes):

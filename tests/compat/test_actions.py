@@ -44,7 +44,6 @@ class Fallback(Case):
         """Starts the old relay, and the old example with its table of orders.
         The other consumer goes on rejecting."""
         machine.command = released.command()
-        released.roll_back_file(machine.ini)
         machine.call("verify")
         source = released.source()
         machine.start_relay()

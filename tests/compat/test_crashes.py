@@ -35,7 +35,6 @@ class Crashes(product.WithUpdate):
     def test_fallback_between_two_crashes_and_forward_again(self):
         old = self.build_old(product.UPDATE)
         topic = self.send_crash()
-        released.roll_back_file(self.ini)
         self.verify_with_both()
         self.wait_crash(self.start(old))
         self.verify_with_both()
@@ -47,7 +46,6 @@ class Crashes(product.WithUpdate):
     def test_old_firmware_without_the_bug_runs_the_command(self):
         old = self.build_old(WITHOUT_BUG)
         topic = self.send_crash()
-        released.roll_back_file(self.ini)
         with self.running(old):
             self.assertEqual(self.wait_answer(topic), "works")
         self.verify_with_both()

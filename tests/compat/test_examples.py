@@ -27,7 +27,7 @@ VALVE = '{"valve":"inlet","open":true}'
 
 
 class Case(test_setup.Case):
-    suffix = "-0120"
+    suffix = "-0130"
 
     def setUp(self):
         super().setUp()

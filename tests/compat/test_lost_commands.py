@@ -45,8 +45,6 @@ class Case(stalls.Case):
     def change_build(self, board, command):
         board.relay.kill()
         board.command = command
-        if command == self.old:
-            released.roll_back_file(board.ini)
         board.call("verify")
         board.start()
 

@@ -217,7 +217,6 @@ class Resend(Case):
             [rig.COMMAND, "setup", rig.nowhere(), "--offline", "--remote",
              "--name=gw", "--db", self.db_path, "--config", ini], check=True,
             stdout=subprocess.DEVNULL)
-        released.roll_back_file(ini)
         done = subprocess.run(
             [released.command(), "relay", "--check", "--config",
              ini], capture_output=True, text=True, check=False)

@@ -20,7 +20,7 @@ setup-offline-0110.ini, and with --receipts, setup-receipts-0110.ini.
 
 Release 0.12.0 wrote the same files, except setup.ini, since --remote is its
 default. It wrote setup-fleet.ini and setup-offline.ini with --no-receipts, and
-setup-certificate.ini with --remote.
+setup-certificate.ini with --remote. So did release 0.13.0.
 
 The tests change only paths, addresses, two long delays, and the times for
 which command ids and messages are kept.
@@ -230,6 +230,10 @@ class Fleet0120(Fleet):
     suffix = "-0120"
 
 
+class Fleet0130(Fleet):
+    suffix = "-0130"
+
+
 class Remote(Case):
     def test_gateway_answers_requests_and_has_kept_its_messages(self):
         self.copy(self.released("starter.db"))
@@ -306,12 +310,17 @@ class Certificate0120(Certificate):
     suffix = "-0120"
 
 
+class Certificate0130(Certificate):
+    suffix = "-0130"
+
+
 class OtherFiles(Case):
     def test_other_files_of_setup_cause_no_warning(self):
         self.ok("init")
         for name in ("setup-0110.ini", "setup-offline-0110.ini",
                      "setup-offline-0120.ini", "setup-receipts-0110.ini",
-                     "setup-receipts-0120.ini"):
+                     "setup-receipts-0120.ini", "setup-offline-0130.ini",
+                     "setup-receipts-0130.ini"):
             with self.subTest(name):
                 self.install(name)
                 self.assert_read_without_a_warning()

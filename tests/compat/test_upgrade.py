@@ -457,8 +457,8 @@ class From030(From020):
                          self.incoming)
 
 
-class From0120(From030):
-    version = "0.12.0"
+class From0130(From030):
+    version = "0.13.0"
 
 
 class KilledFrom010(From010):
@@ -511,6 +511,10 @@ class KilledFrom0110(KilledFrom030):
 
 class KilledFrom0120(KilledFrom030):
     version = "0.12.0"
+
+
+class KilledFrom0130(KilledFrom030):
+    version = "0.13.0"
 
 
 if __name__ == "__main__":

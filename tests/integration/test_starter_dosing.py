@@ -218,7 +218,7 @@ class Kills(Case):
 
 class Corners(Case):
     def build_released(self):
-        shutil.unpack_archive(product.RELEASED / "0.12.0/starter.tar.gz",
+        shutil.unpack_archive(product.RELEASED / "0.13.0/starter.tar.gz",
                               self.folder)
         return self.build(self.file("boards/starter/src"),
                           link=(*PROBE, *LINK))

@@ -233,7 +233,7 @@ class WithUpdate(Case):
 
 class Fallback(WithUpdate):
     def build_released(self):
-        shutil.unpack_archive(RELEASED / "0.12.0/starter.tar.gz", self.folder)
+        shutil.unpack_archive(RELEASED / "0.13.0/starter.tar.gz", self.folder)
         return self.build(Path(self.folder, "boards/starter/src"))
 
     def use_tables(self, program, limit):

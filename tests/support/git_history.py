@@ -13,7 +13,7 @@ COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
            "0.4.0": "8f005116", "0.5.0": "ef543d8e", "0.6.0": "e9b54177",
            "0.7.0": "b54da85c", "0.8.0": "bff34d43", "0.9.0": "da444c03",
            "0.9.1": "91789282", "0.10.0": "aa937d10", "0.11.0": "a7b3b66d",
-           "0.12.0": "fe14f205"}
+           "0.12.0": "fe14f205", "0.13.0": "69c68fd8"}
 # Only this release is a fallback, and the other side of a staged upgrade. The
 # earlier ones only write data for tests of upgrades.
 LAST = list(COMMITS)[-1]
