@@ -11,7 +11,7 @@ import breaks
 import release
 
 OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
-LAST = "uint32_t reserved_2;"
+LAST = "#undef clean_session\n"
 APPENDED = ("postbag.h", LAST, LAST + "const char *later;")
 FUNCTION = "POSTBAG_API const char *postbag_error_name(int code);\n"
 COMPATIBLE = [
