@@ -3,13 +3,15 @@
 """Twelve locks, and a long action that can be stopped: stoppable.py CONFIG
 
 Send "unlock/1" to "unlock/12" and "water" with a deadline, and with their name
-as key. Send "stop" with the key "stop", and with {"id": "ID OF THE WATER"}.
+as key. To stop the "water" with the id ID, send "stop" with {"id": "ID"}, and
+with the key "stop/ID".
 """
 import contextlib
 import functools
 import os
 import signal
 import socket
+import sqlite3
 import sys
 import threading
 import time
@@ -49,20 +51,27 @@ def stop(command: postbag.Command) -> str:
     raise postbag.Reject('expected the command stop with {"id": "..."}')
 
 
+def must_stop(own: sqlite3.Connection, command: postbag.Command) -> bool:
+    return exiting.is_set() or bool(own.execute(
+        "SELECT 1 FROM stopped WHERE id = ?", (command.id,)).fetchall())
+
+
 def water(command: postbag.Command) -> dict[str, int]:
     """Runs on a thread of its own, so it needs its own connection."""
-    with contextlib.closing(postbag.connect(path)) as own:
-        def must_stop() -> bool:
-            return exiting.is_set() or bool(own.execute(
-                "SELECT 1 FROM stopped WHERE id = ?",
-                (command.id,)).fetchall())
-
-        if must_stop():
-            raise postbag.Reject("it was stopped before it began")
+    with contextlib.ExitStack() as stack:
+        try:
+            own = stack.enter_context(
+                contextlib.closing(postbag.connect(path)))
+            if must_stop(own, command):
+                raise postbag.Reject("it was stopped before it began")
+        except (postbag.Error, sqlite3.Error, OSError) as error:
+            # Nothing has moved, and any other error would give `unknown`.
+            raise postbag.Reject("cannot read the stops") from error
         begun = time.monotonic()
         try:
             switch("valve", "open")
-            while time.monotonic() - begun < WATER_S and not must_stop():
+            while (time.monotonic() - begun < WATER_S
+                   and not must_stop(own, command)):
                 time.sleep(0.1)
         finally:
             switch("valve", "shut")

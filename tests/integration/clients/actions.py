@@ -77,6 +77,8 @@ def record(command, result):
 
 if "pragma" in options:
     db.execute("PRAGMA " + options["pragma"])
+if options.get("no_threads"):
+    threading.stack_size(sys.maxsize // 4 * 3)  # no system has that much
 inbox = postbag.Inbox(db)
 for name in options.get("names", ["dose"]):
     inbox.on_action(

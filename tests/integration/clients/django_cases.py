@@ -46,3 +46,13 @@ class Autocommit(TransactionTestCase):
             with postbag.transaction(connection):
                 pass
         self.assertEqual(counts(), (0, 0))
+
+    def test_put_is_refused_in_a_savepoint_whose_release_would_commit(self):
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        with self.assertRaisesRegex(postbag.Error, "autocommit"):
+            with transaction.atomic():
+                postbag.put(connection, "t", "x")
+        postbag.put(connection, "t", "x")
+        transaction.rollback()
+        self.assertEqual(counts(), (0, 0))

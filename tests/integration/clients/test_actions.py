@@ -422,6 +422,15 @@ class Python(Actions, languages.Python, languages.Case):
         app.signal(signal.SIGINT)
         self.assert_exit_waits(app, -signal.SIGINT)
 
+    def test_action_without_a_thread_is_rejected_unless_it_had_begun(self):
+        self.store("ok,,begun", state="claimed", attempts=1,
+                   due_boot=bytes(16), due_ms=0)
+        self.store("ok")
+        self.app(no_threads=True, recover=True)
+        self.assertEqual(self.endings(), {
+            "ok,,begun": failed(), "ok": rejected("the action got no thread")})
+        self.assertEqual(self.calls(), [])
+
     def test_child_of_a_fork_has_no_lock_and_so_begins_nothing(self):
         script = Path(self.folder, "fork.py")
         script.write_text(

@@ -185,6 +185,17 @@ class Dosing:
 class Python(Dosing, languages.Python, languages.Case):
     MOCK_DRIVER = "is_blocked, open_lock = [True, False].pop, lambda: 2"
 
+    def test_stoppable_rejects_a_start_if_it_cannot_look_for_a_stop(self):
+        app = self.start(self.example().with_name("stoppable.py"), self.config)
+        app.wait_out("valve and locks shut")
+        self.db.run("DROP TABLE stopped")
+        store(self.db, "1", name="water")
+        self.assertEqual(
+            self.replies(1, "headers ->> 'status' || ': ' ||"
+                         " (headers ->> 'reason')"),
+            {"1": "rejected: cannot read the stops"})
+        self.assertNotIn("valve open", app.out())
+
     def container(self):
         """Its CLOCK_BOOTTIME begins near zero."""
         return "unshare", "--time", f"--boottime=-{mono_ms() // 1000}"
@@ -193,6 +204,17 @@ class Python(Dosing, languages.Python, languages.Case):
 class Node(Dosing, languages.Node, languages.Case):
     MOCK_DRIVER = ("let calls = 0; exports.isBlocked = async () => calls++;"
                    " exports.openLock = async () => 2;")
+
+    def test_dose_that_gets_no_thread_is_rejected(self):
+        mock = Path(self.folder, "mock.js")
+        mock.write_text(
+            'require("node:worker_threads").Worker = function () {'
+            ' throw Object.assign(new Error("EAGAIN"),'
+            ' { code: "ERR_WORKER_INIT_FAILED" }); };')
+        self.PROGRAM = (*self.PROGRAM, "--require", mock)
+        self.dose(1)
+        self.app()
+        self.assertEqual(self.replies(1), {"1": "rejected"})
 
     def container(self):
         """Its /proc/uptime is a mock of the one that lxcfs provides."""

@@ -565,6 +565,30 @@ class SqlAlchemy(Case):
         self.addCleanup(engine.dispose)
         return engine
 
+    def guided_engine(self):
+        engine = self.engine()
+        sqlalchemy.event.listen(
+            engine, "begin", lambda db: db.exec_driver_sql("BEGIN IMMEDIATE"))
+        return engine
+
+    def test_put_is_refused_in_a_savepoint_whose_release_would_commit(self):
+        engine = self.engine()
+        for block in engine.begin, orm.sessionmaker(engine).begin:
+            with self.assertRaisesRegex(postbag.Error, "listener"):
+                with block() as db, db.begin_nested():
+                    put(db)
+        self.assert_both(0)
+
+    def test_put_in_a_savepoint_is_undone_with_a_real_transaction(self):
+        def body(session):
+            with session.begin_nested():
+                put(session)
+            session.add(State())
+
+        for engine in self.guided_engine(), *(
+                self.engine(connect_args=mode) for mode in ALWAYS_OPEN):
+            self.assert_atomic(orm.sessionmaker(engine).begin, body)
+
     def test_put_commits_together_with_unflushed_orm_objects(self):
         for mode in IMPLICIT + ALWAYS_OPEN:
             for target in (
@@ -577,7 +601,7 @@ class SqlAlchemy(Case):
                     lambda s: s.add(State()) or put(target(s)))
 
     def test_put_works_in_a_flush_hook_and_a_savepoint_of_an_orm_session(self):
-        with orm.Session(self.engine()) as session, session.begin():
+        with orm.Session(self.guided_engine()) as session, session.begin():
             sqlalchemy.event.listen(session, "before_flush",
                                     lambda *_: put(session))
             session.add(State())
