@@ -5,6 +5,7 @@
 a command, and on live values without C."""
 import contextlib
 import os
+import re
 import sqlite3
 import subprocess
 import sys
@@ -81,10 +82,17 @@ class Stop(Case):
             " FROM postbag_command WHERE name = 'water' AND sends > 0)")
         self.wait_command("water", "state = 'waiting'")
 
+    def test_unanswered_stop_holds_up_no_other_stop(self):
+        self.take("water")
+        self.type(STOP)
+        self.type(STOP.replace("water-17", "water-18"))
+        self.wait_command(
+            "stop", "sends > 0 AND CAST(payload AS text) LIKE '%water-18%'")
+
     def test_same_key_waits_behind_a_lost_start_until_the_sql_cancels_it(self):
         self.take("stop")
         self.lose_start()
-        self.type(STOP.replace("--key stop", "--key water"))
+        self.type(re.sub(r"--key \S+", "--key water", STOP))
         self.assertEqual(self.send("stop", "", "--key", "other")[0], ANSWERED)
         self.wait_command("stop", "key = 'water' AND sends = 0")
         update, = (code for code in pages.quoted(pages.FENCE.sub("", STOPPING))
