@@ -4,6 +4,7 @@
 """Has a scenario for each condition of doubts.py that test_held.py and
 test_doubts.py do not need. It uses a real SQLite and PostgreSQL, and mocks of
 the gateways."""
+import contextlib
 import json
 import logging
 import signal
@@ -19,7 +20,7 @@ from postbag_backend.protocol.topics import Topics
 from postbag_backend.store.commands import dispatch, doubts, replies
 from postbag_backend.worker import prune
 from test_held import WEEK_MS, Board, Case
-from test_restores import DAY_MS, OnPostgresql, OnSqlite
+from test_restores import DAY_MS, HOUR_MS, OnPostgresql, OnSqlite
 
 
 def refuse(_command: object) -> None:
@@ -275,6 +276,34 @@ class Rules(Case):
         self.work()
         self.assertEqual(self.state(), "unknown")
 
+    def break_with_a_fast_clock(self) -> None:
+        """The clock is right again, so new commands precede the break."""
+        self.fail_over()
+        self.age_alarm(-HOUR_MS)
+
+    def test_break_in_the_future_leaves_new_commands_their_verdict(
+            self) -> None:
+        self.break_with_a_fast_clock()
+        self.insert("sent")
+        self.sent()
+        self.expire("x")
+        self.assertEqual(self.counts(), {"unknown": 2})
+        self.come_back(self.a)
+        self.assertEqual(self.counts(), {"expired": 2})
+
+    def test_break_in_the_future_gives_an_unsent_repeat_no_verdict(
+            self) -> None:
+        self.break_with_a_fast_clock()
+        self.test_gateway_may_have_forgotten_the_first_of_an_id()
+
+    def test_break_in_the_future_gives_a_spare_board_no_verdict(self) -> None:
+        self.a.inbox.add("x")
+        self.break_with_a_fast_clock()
+        spare = self.replace()
+        self.expire("x")
+        self.come_back(spare)
+        self.assertEqual(self.state(), "unknown")
+
     def test_spare_board_withdraws_nothing_that_ended_before_it(self) -> None:
         self.a.inbox.add("x")
         self.pass_alarm()
@@ -441,6 +470,18 @@ class Sqlite(OnSqlite, Rules, unittest.TestCase):
 
 
 class Postgresql(OnPostgresql, Rules, unittest.TestCase):
+    def test_command_that_commits_after_the_break_gets_its_verdict(
+            self) -> None:
+        with contextlib.closing(self.db.twin()) as handler, \
+                handler.transaction():
+            handler.run("INSERT INTO postbag_command(id, gateway, name)"
+                        " VALUES ('x', 'a', 'dose')")
+            self.fail_over()
+        self.pass_deadlines()
+        self.assertEqual(self.state(), "unknown")
+        self.come_back(self.a)
+        self.assertEqual(self.state(), "expired")
+
     def test_young_snapshot_shows_no_running_worker(self) -> None:
         """A restart of PostgreSQL stands for the return to a snapshot."""
         self.recover()

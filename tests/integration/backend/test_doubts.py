@@ -125,7 +125,7 @@ class Rules(Server):
         self.assert_state("unknown")
         self.assertEqual(self.requests(), [])
 
-    def test_break_that_an_earlier_release_recorded_gives_no_mark(self):
+    def test_command_that_a_break_has_missed_gets_a_mark(self):
         self.insert("x")
         self.sql("INSERT INTO postbag_break VALUES (1, {now} + 1)")
         self.call("cancel", "a", "x")
@@ -133,7 +133,7 @@ class Rules(Server):
         self.sql("UPDATE postbag_command SET state = 'waiting'")
         self.assertEqual(len(self.due(dispatch.QUEUE)), 1)
         self.expire()
-        self.assertEqual(self.requests(), [])
+        self.assertEqual(self.marks(), [FIRST])
 
     def test_false_alarm_changes_no_column_and_costs_no_command(self):
         self.insert("x")

@@ -96,7 +96,7 @@ MAY_HAVE_LEFT = f"""({IS_OWN}
   AND ({IS_REPEAT} OR {PRECEDES_ALARM} OR {IS_IN_DOUBT}))"""
 # The mark for its withdrawal, or NULL, or VOID. An unsent repeat gets none,
 # since the gateway may have forgotten the first command of its id.
-MARK = f"""CASE WHEN NOT ({PRECEDES_BREAK} OR sends = 0 AND {IS_REPEAT})
+MARK = f"""CASE WHEN NOT (sends = 0 AND {IS_REPEAT})
   THEN coalesce((SELECT CASE WHEN {DEADLINE} < replaced_ms
       OR EXISTS ({ITS_KEPT} AND k.since_ms <= replaced_ms) THEN '{VOID}'
     WHEN {IS_RECENT} AND (cleared_ms < {ALARM} OR {IS_OVERDUE}) THEN d.mark END
