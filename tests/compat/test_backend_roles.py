@@ -55,19 +55,12 @@ class Released(workers.Case):
         self.assertFalse(self.value(
             "SELECT has_table_privilege('shop', 'postbag_mark', 'SELECT')"))
 
-    def test_new_tables_suit_a_publication_of_all_tables(self):
-        """Logical replication forbids a DELETE in a table without a key."""
-        keyless = ("pg_class AS c WHERE relname LIKE 'postbag%' AND relkind ="
-                   " 'r' AND relreplident <> 'f' AND NOT EXISTS (SELECT 1"
-                   " FROM pg_index WHERE indrelid = c.oid AND indisprimary)")
-        self.server.sql(self.value(
-            "SELECT string_agg('ALTER TABLE ' || relname ||"
-            f" ' REPLICA IDENTITY FULL', ';') FROM {keyless}"))
+    def test_upgraded_tables_suit_a_publication_of_all_tables(self):
         self.server.sql("SET client_min_messages = error;"
                         "CREATE PUBLICATION everything FOR ALL TABLES")
         self.addCleanup(self.server.sql, "DROP PUBLICATION everything")
+        self.call("init", "--db", self.url)
         self.assert_both_releases_run((self.url, "forget a"))
-        self.assertEqual(self.count(keyless), 0)
 
 
 if __name__ == "__main__":
