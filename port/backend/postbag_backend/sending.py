@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 from . import order
 from .model import Command, Error, Message
+from .protocol.command import check_lengths
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 MOST_AHEAD_MS = 5000  # of a gateway's clock
@@ -35,12 +36,15 @@ def send_command(message: Message, name: str, payload: bytes | str = b"", *,
     The deadline is `ttl_s` seconds after `message.time`. `key` and `label`
     default to `name`, and `gateway` to the message's. The label is part of the
     id, so each command of one message needs its own, which must never change.
+    `name`, `key`, `gateway` and `content_type` have at most 255 characters.
     """
     if (context := order.current.get(None)) is None:
         raise Error("send_command works only in a handler, in the worker's"
                     " thread; in a test, use postbag_backend.testing.deliver")
     _check_texts(name=name, key=key, label=label, gateway=gateway,
                  content_type=content_type)
+    check_lengths(name=name, key=key, gateway=gateway,
+                  content_type=content_type)
     if not isinstance(payload, bytes | str):
         raise Error("send_command needs bytes or a text as the payload")
     if not (isinstance(ttl_s, int | float) and 0 < ttl_s <= MAX_TTL_S):

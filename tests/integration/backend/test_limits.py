@@ -206,6 +206,32 @@ class Stored(test_tables.Tables):
         self.assertIn("exceed", *self.sql(
             "SELECT reason FROM postbag_setting_state"))
 
+    def test_oversized_parts_of_commands_are_not_loaded(self):
+        self.receive(message(1))
+        for name, payload in ("a", bytes(4 * MIB)), ("b", b""), ("c", b""):
+            self.command(name)
+            self.sql("UPDATE postbag_command SET key = id, payload = ?"
+                     " WHERE id = ?", payload, name)
+        self.sql("INSERT INTO postbag_command_extra(command)"
+                 " SELECT number FROM postbag_command WHERE id = 'b'")
+        self.sql("UPDATE postbag_command_extra SET headers = ?",
+                 json.dumps({"a": "x" * 4 * MIB}))
+        self.assertLess(peak_mib(self.due), 2)
+        self.assertRegex(
+            str(self.sql("SELECT state, sends, detail FROM postbag_command"
+                         " ORDER BY id")),
+            "rejected.*4194304 bytes, and --max-command is 65536.*"
+            "rejected.*headers exceed 4096.*waiting', 1")
+
+    def test_oversized_setting_is_not_loaded(self):
+        for name, value in ("n", "1"), ("large", json.dumps("x" * 4 * MIB)):
+            self.sql("INSERT INTO postbag_setting(gateway, name, value)"
+                     " VALUES ('a', ?, ?)", name, value)
+        self.receive(message(1, b'{"values":{}}', subtopic="postbag/settings"))
+        self.assertLess(peak_mib(sync.step, self.db), 2)
+        self.assertRegex(*self.sql("SELECT reason FROM postbag_setting_state"),
+                         "large.*32768 bytes")
+
     def test_status_in_a_reply_is_shortened(self):
         self.command("c")
         self.receive(reply("c", status="x" * 65535))
@@ -305,6 +331,17 @@ class Short(workers.Case):
             [b"1", b"2", b"3", b"4"])
         self.assertEqual(
             self.count("postbag_dead WHERE error LIKE '%not valid text'"), 3)
+
+    def test_command_beyond_the_workers_memory_blocks_no_other(self):
+        self.worker(program=["prlimit", f"--data={160 * MIB}", *PROGRAM])
+        self.feed("x")
+        self.server.sql(
+            "INSERT INTO postbag_command(gateway, name, key, payload) VALUES"
+            " ('a', 'huge', 'a', repeat('x', 100000000)::bytea),"
+            " ('a', 'stop', 'b', '')")
+        self.wait_count("postbag_command WHERE sends > 0", 1)
+        self.assertEqual(self.value("SELECT name FROM postbag_command"
+                                    " WHERE state = 'rejected'"), "huge")
 
     def test_worker_without_memory_names_a_remedy_that_works(self):
         self.mosquitto = self.keep(rig.DefaultBroker(

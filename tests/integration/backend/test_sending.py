@@ -123,6 +123,30 @@ class Rules(Verbs):
             with self.assertRaisesRegex(UntrustedMessage, reason):
                 deliver(unlock, None, Message("a", "t", cause.properties, b""))
 
+    def test_text_that_is_too_long_is_refused_with_its_limit(self) -> None:
+        for seq, part in enumerate(("name", "key", "gateway", "content_type")):
+            def handler(_: object, cause: Message) -> None:
+                send_command(cause, **{"name": "n", part: text}, ttl_s=30)
+
+            text, error = "é" * 256, f"{part} has 256 characters.* is 255"
+            self.handle(handler, message(seq + 1, time=TIME))
+            self.assert_dead(error)
+            with self.assertRaisesRegex(Error, error):
+                deliver(handler, None, Message("a", "t", {}, b""))
+            text = text[1:]
+            self.handle(handler, message(seq + 11, time=TIME))
+            self.assertEqual(
+                self.sql("DELETE FROM postbag_command RETURNING 1"), [1])
+
+    def test_send_names_the_limit_too(self) -> None:
+        text = "x" * 256
+        for words in ([text], ["n", "--key", text],
+                      ["n", "--content-type", text]):
+            self.assertIn("limit is 255",
+                          self.call("send", "a", *words, code=1))
+        self.assertRegex(self.call("send", "a", "n", "--id", "x" * 64, code=1),
+                         "id has 64 characters.* is 63")
+
     def test_two_commands_with_one_label_fail_together(self) -> None:
         def handler(_: object, cause: Message) -> None:
             for door in "12":

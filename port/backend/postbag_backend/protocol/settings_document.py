@@ -22,8 +22,10 @@ UNKNOWN_REPORT = b'{"values":{},"postbag.unknown":true}'
 MAX_DEPTH = 16
 NAME = re.compile(r"[A-Za-z][A-Za-z0-9_.-]{0,63}")
 NOT_TEXT = re.compile("[\0\ud800-\udfff]")
-# The columns of postbag_setting that `Document.overlay` takes.
-COLUMNS = "name, CAST(value AS text), is_unset"
+# The columns of postbag_setting that `Document.overlay` takes. A value is NULL
+# if it is far too long, even for one with escapes. It may not fit into memory.
+COLUMNS = f"""name, CASE WHEN length(CAST(value AS text)) <= {8 * MAX_BYTES}
+  THEN CAST(value AS text) END, is_unset"""
 
 
 @dataclass
@@ -89,6 +91,9 @@ def parse_setting(name: object, text: object) -> Any:
     if not (isinstance(name, str) and NAME.fullmatch(name)):
         raise ValueError("a name begins with a letter, and has up to 64 of"
                          " A-Z, a-z, 0-9, _, . and -")
+    if text is None:
+        raise ValueError(f"the value exceeds the {MAX_BYTES} bytes of a"
+                         " document")
     if not isinstance(text, str):
         raise ValueError("the value is not UTF-8")
     try:

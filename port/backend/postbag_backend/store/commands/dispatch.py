@@ -7,7 +7,7 @@ from dataclasses import astuple, dataclass
 
 from ...db.database import Database, Row, json_array
 from ...model import Command, Publish
-from ...protocol.command import encode
+from ...protocol.command import DEFAULT_MAX_BYTES, MAX_HEADERS_LENGTH, encode
 from ...protocol.topics import Topics
 from ..restores import breaks
 from . import doubts, replies, unsent, withdrawals
@@ -24,6 +24,7 @@ COMMANDS_WITHOUT_CONTACT = 128
 STEP_COMMANDS = 200
 STEP_CANDIDATES = 5 * STEP_COMMANDS
 STEP_BYTES = 4 * 1024 * 1024
+PAYLOAD = "CAST(payload AS {bytes})"
 ENDED = "id, state, sends, detail"
 NO_GATEWAY = ("cannot be sent: a gateway's name is not *, and has no +, # or"
               " /; insert a row for each gateway, or use `send '*'`")
@@ -83,10 +84,10 @@ class Queue:
 QUEUE = Queue(
     noun="command", key="coalesce(key, '')", first_sent="first_sent_ms",
     doubt=doubts.REASON, needs_structured="mqtt5 IS false",
-    envelope="""content_type, key,
+    envelope=f"""content_type, key,
       (SELECT version FROM postbag_command_extra WHERE command = number),
-      (SELECT CAST(headers AS text) FROM postbag_command_extra
-        WHERE command = number)""")
+      (SELECT substr(CAST(headers AS text), 1, {MAX_HEADERS_LENGTH + 1})
+        FROM postbag_command_extra WHERE command = number)""")
 
 
 def add(db: Database, command: Command) -> bool:
@@ -98,7 +99,7 @@ def add(db: Database, command: Command) -> bool:
         " ON CONFLICT (id) DO NOTHING RETURNING 1", *astuple(command)
     ) or db.run(
         "SELECT 1 FROM postbag_command WHERE id = ? AND gateway = ?"
-        " AND name = ? AND CAST(payload AS {bytes}) = ?",
+        f" AND name = ? AND {PAYLOAD} = ?",
         command.id, command.gateway, command.name, command.payload))
 
 
@@ -143,11 +144,13 @@ def settle_doubts(db: Database, seal: breaks.Seal | None = None) -> None:
 
 def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
              check: Callable[[Publish], None], queue: Queue = QUEUE,
-             seal: breaks.Seal | None = None) -> list[Publish]:
+             seal: breaks.Seal | None = None,
+             max_bytes: int = DEFAULT_MAX_BYTES) -> list[Publish]:
     """Commits the sends before they happen, so `sends = 0` is certain. A copy
     of the database that lacks a first send has an invalid seal.
 
-    `check` raises ValueError for a command that cannot arrive."""
+    `check` raises ValueError for a command that cannot arrive. A payload
+    above `max_bytes` is not fetched, since it may not fit into memory."""
     due: list[Publish] = []
     first: list[str] = []
     seal = seal or breaks.Seal()
@@ -166,20 +169,24 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
         for number, sends, is_structured in heads:
             # Once structured, always: other content would be a conflict.
             binary = mqtt5 and not is_structured
-            for row in db.run(
-                    "SELECT id, gateway, name, CAST(payload AS {bytes}),"
+            for size, *row in db.run(
+                    f"SELECT length({PAYLOAD}), id, gateway, name,"
+                    f" CASE WHEN length({PAYLOAD}) <= ? THEN {PAYLOAD} END,"
                     f" expires_ms, {queue.envelope} FROM {queue.table}"
                     " WHERE number = ? AND state = 'waiting'"
                     f" AND {queue.is_over} IS NOT true {{skip_locked}}",
-                    number, *limits):
+                    max_bytes, number, *limits):
                 publish = None
                 try:
+                    _check_size(size, max_bytes)
                     publish = encode(topics, queue.subtopic or topics.commands,
                                      binary, limits[0], *row)
                     check(publish)
+                    _check_size(len(publish.payload), max_bytes)
                 except (TypeError, ValueError) as error:
-                    _note_unsendable(db, queue, number, error,
-                                     is_too_large=publish is not None)
+                    _note_unsendable(
+                        db, queue, number, error,
+                        is_too_large=size > max_bytes or publish is not None)
                 else:
                     _note_send(db, queue, number, sends, binary)
                     if queue is QUEUE and not sends:
@@ -190,6 +197,13 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
         if first:
             withdrawals.record(db, first, is_sent=True)
     return due
+
+
+def _check_size(size: int, max_bytes: int) -> None:
+    if size > max_bytes:
+        raise ValueError(f"it has {size} bytes, and --max-command is"
+                         f" {max_bytes}; raise that and the gateway's"
+                         " max_payload")
 
 
 def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:

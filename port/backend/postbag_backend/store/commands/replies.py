@@ -11,12 +11,12 @@ from ...db.database import Database, json_array
 from ...db.sqlite import Sqlite
 from ...model import Message
 from ...protocol import control, settings_document
+from ...protocol.command import MAX_ID_LENGTH
 from ...protocol.topics import Topics
 from ..triggers import Trigger
 from . import doubts, verdicts, withdrawals
 from .verdicts import Verdict
 
-MAX_ID_LENGTH = 63  # in postbag_command
 TRIGGER = Trigger(
     "postbag_command_deleted", "DELETE",
     "(OLD.state IN ('answered', 'unknown')"
