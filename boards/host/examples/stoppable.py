@@ -75,7 +75,7 @@ def water(command: postbag.Command) -> dict[str, int]:
                 time.sleep(0.1)
         finally:
             switch("valve", "shut")
-        return {"seconds": round(time.monotonic() - begun)}
+    return {"seconds": round(time.monotonic() - begun)}
 
 
 # An exit waits for water() and handles no stop, so it also ends the watering.
