@@ -18,7 +18,7 @@ DECODER = json.JSONDecoder(parse_int=float)
 # an array or an object is only searched for its end.
 MAX_PARSED = 1024 * 1024
 # The dead letter of an oversized event needs these for its receipt.
-IDENTITY = ("specversion", "id", "source", "sequence")
+IDENTITY = ("specversion", "id", "source", "sequence", "sequenceafter")
 
 
 def decode(event: bytes, attributes: dict[str, str]) -> bytes:

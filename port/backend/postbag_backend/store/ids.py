@@ -27,6 +27,23 @@ def digest(message: Message, ending: str) -> str | None:
     return hashlib.sha256(name.encode()).hexdigest()[:32]
 
 
+def number(name: str) -> int:
+    """A hash that fits a column of the type bigint."""
+    return int.from_bytes(hashlib.sha256(name.encode()).digest()[:8], "big",
+                          signed=True)
+
+
+def are_stored(db: Database, arrivals: list[Arrival],
+               consumer: str) -> list[bool]:
+    """Whether each one is a duplicate. Unlike `claim`, it stores nothing."""
+    keys = [digest(each.message, scope(consumer)) for each in arrivals]
+    stored = {key for key, in db.run(
+        "SELECT value->>0 FROM {rows} WHERE (SELECT true FROM postbag_id"
+        " WHERE digest = (value->>0){as_digest})",
+        json.dumps([[key] for key in keys if key]))}
+    return [key in stored for key in keys]
+
+
 def release(db: Database, arrivals: list[Arrival], consumer: str) -> None:
     """Undoes `claim`, in the same transaction."""
     keys = (digest(each.message, scope(consumer)) for each in arrivals)

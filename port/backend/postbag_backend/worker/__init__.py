@@ -31,6 +31,10 @@ What follows each kind of failure, and where that is decided:
 - One gateway has two slow failures in close succession, or a second message
   that ends the process. The gateway is paused, and its messages are held:
   postponed without an attempt (store/pauses.py).
+- A message's predecessor has not arrived. The message is ignored, and its
+  gateway sends both again (store/predecessors.py).
+- An earlier message of the same key and priority is postponed. The message is
+  held until that one is applied or dead (store/lanes.py).
 
 The loop's periodic work reads the postponed messages that are due, and the
 dead letters that are marked for a retry. They enter the intake as arrivals

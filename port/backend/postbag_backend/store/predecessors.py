@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: MIT
+"""Finds the messages that have arrived without their predecessor.
+
+Such a message leaves no trace. It therefore gets no receipt, and its gateway
+sends it again, after the predecessor.
+"""
+from ..db.database import Database
+from ..model import Arrival
+from ..protocol import sequence
+from . import ids, receipts
+from .gateways import Known
+
+
+def sift(db: Database, known: Known, group: list[Arrival],
+         consumer: str) -> list[Arrival]:
+    """The group without those messages. A duplicate always stays, because the
+    number of its predecessor may have been deleted since."""
+    named = [sequence.predecessor(each.message) for each in group]
+    if not any(named):
+        return group
+    places = [sequence.place(each.message) for each in group]
+    earlier = _not_before(named, places)
+    received = {None, *receipts.find(db, known, earlier, consumer)}
+    if earlier <= received:
+        return group
+    is_stored = ids.are_stored(db, group, consumer)
+    kept = []
+    for arrival, needed, place, is_duplicate in zip(group, named, places,
+                                                    is_stored):
+        if needed in received or is_duplicate:
+            received.add(place)
+            kept.append(arrival)
+    return kept
+
+
+def _not_before(named: list[sequence.Place | None],
+                places: list[sequence.Place | None]) -> set[sequence.Place]:
+    """The predecessors that do not precede their message in the group."""
+    missing, seen = set(), set()
+    for needed, place in zip(named, places):
+        if needed and needed not in seen:
+            missing.add(needed)
+        seen.add(place)
+    return missing
