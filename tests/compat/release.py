@@ -42,6 +42,10 @@ INCLUDE = HERE.parent.parent / "include"
 BUILD = Path(os.environ["POSTBAG_COMPAT_BUILD"])
 FROZEN = HERE / LAST
 RELEASED_INCLUDE = BUILD / "include"
+# A program with actions, and the environment that gives it today's client.
+PUMPS = HERE.parent / "integration/backend/firmware/pumps.py"
+CLIENT_ENV = {"PYTHONPATH": str(HERE.parents[1] / "port/python"),
+              "PATH": os.path.dirname(rig.COMMAND)}
 
 
 def firmware(name, headers="released"):

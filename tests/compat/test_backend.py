@@ -3,7 +3,7 @@
 # ctest: gate
 # The first test leaves these classes out, to keep CI short.
 # ctest: Postgresql040 Postgresql050 Postgresql060 Postgresql070 Postgresql080
-#   Postgresql090 Postgresql0110 Postgresql0120 prove
+#   Postgresql090 Postgresql0110 Postgresql0120 Postgresql0130 prove
 #   NAME=compat_backend_postgresql
 """Tests the current postbag-backend on the databases of earlier releases.
 
@@ -59,6 +59,13 @@ board of gw3 was replaced.
   held       reached its deadline unsent, while gw2 was in doubt.
   old-board  was sent to the old board of gw3.
   first      has no key, and never arrived. "second" waits behind it.
+
+In 0.13.0, the worker and gw1 were killed. The firmware of gw1 is pumps.py. The
+gateway gw2 is away, and has no database.
+
+  0.ok.done       is an action that has ended.
+  0.hold.running  is an action that was running past its deadline.
+  cancelled       was never sent to gw2, and has nine minutes to its deadline.
 
 The lists in the last release's folder have the results for each database.
 """
@@ -737,7 +744,8 @@ class SetupTests(KilledTests):
         super().load()
         self.seal()
 
-    def resume(self, name="gw1", file="gateway"):
+    def resume(self, name="gw1", file="gateway",
+               consumer="exec = printenv POSTBAG_ID"):
         shutil.copyfile(self.frozen / f"{self.name}-{file}.db", self.db_path)
         self.pass_for_original()
         self.install("setup-remote.ini",
@@ -745,7 +753,7 @@ class SetupTests(KilledTests):
                      ("start_jitter_ms = 5s", "start_jitter_ms = 1"),
                      ("keep_s = 7d", "keep_rows = 99\ninbox_keep_s = 3650d"),
                      ("receipt_s = 1m", "receipt_s = 1"),
-                     ("(filter = .*cmd/#)", r"\1\nexec = printenv POSTBAG_ID"))
+                     ("(filter = .*cmd/#)", rf"\1\n{consumer}"))
         self.ini.write_text(self.ini.read_text("utf-8").replace("gw1", name),
                             "utf-8")
         self.keep(rig.Process(self.folder, "relay",
@@ -815,9 +823,45 @@ class Postgresql0120(Tests0120, Postgresql, test_setup.Case):
     suffix = "-0120"
 
 
+class Tests0130(SetupTests):
+    version = "0.13.0"
+
+    def test_running_action_raises_no_warning_and_gets_its_result(self):
+        self.start_worker()
+        self.assertEqual([row["gateway"] for row
+                          in json.loads(self.output("status -o json"))
+                          if "unknown_commands" in row["problems"]], ["gw2"])
+        Path(self.folder, "hardware").write_text(
+            "begin 0.hold.running\nend 0.hold.running\n", "ascii")
+        self.resume(consumer="")
+        self.keep(rig.Process(
+            self.folder, "pumps",
+            [sys.executable, "-B", release.PUMPS, self.ini],
+            release.CLIENT_ENV, cwd=self.folder))
+        rig.wait_for(lambda: ("0.hold.running", "answered")
+                     in self.rows(self.STATES), "the result", interval=.05)
+
+    def test_cancelled_command_expires_at_its_deadline(self):
+        self.start_worker()
+        self.assertIn(("cancelled", "unknown"), self.rows(self.STATES))
+        with contextlib.closing(self.connect()) as db, db:
+            db.execute("UPDATE postbag_unsent"
+                       f" SET deadline_ms = {time.time() + 2:.0f}000")
+        rig.wait_for(lambda: ("cancelled", "expired")
+                     in self.rows(self.STATES), "it expires", interval=.05)
+
+
+class Sqlite0130(Tests0130, Sqlite, test_setup.Case):
+    suffix = "-0130"
+
+
+class Postgresql0130(Tests0130, Postgresql, test_setup.Case):
+    suffix = "-0130"
+
+
 load_tests = released.only_in_proof(
     Postgresql040, Postgresql050, Postgresql060, Postgresql070, Postgresql080,
-    Postgresql090, Postgresql0110, Postgresql0120)
+    Postgresql090, Postgresql0110, Postgresql0120, Postgresql0130)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

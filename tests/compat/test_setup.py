@@ -284,6 +284,10 @@ class Remote0120(Remote):
     suffix = "-0120"
 
 
+class Remote0130(Remote):
+    suffix = "-0130"
+
+
 class Certificate(Case):
     def test_device_gets_its_name_from_the_certificate(self):
         if os.environ["POSTBAG_WITH_TLS"] != "1":

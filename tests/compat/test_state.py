@@ -8,7 +8,9 @@ describes them. The samples with receipts are tested in test_receipts.py.
 import json
 import sqlite3
 import subprocess
+import sys
 import time
+from datetime import datetime
 from pathlib import Path
 
 import release
@@ -487,6 +489,86 @@ class State0120(Case):
         rig.wait_for(lambda: len(db.rows(reasons)) == 2, "the replies")
         self.assertEqual(db.rows(reasons),
                          [("its work had begun; no",), ("no",)])
+
+
+class State0130(Case):
+    def start(self, *sections, receipt_topic="none"):
+        """Starts a relay, and returns the subscriber to its messages."""
+        broker = self.broker()
+        sent = self.subscriber(broker, topic="gw/gw1/#")
+        self.relay(broker.uri(), client_id="gw1", reply_dead=1,
+                   reply_topics="gw/gw1/res/#", topic_prefixes="gw/gw1/",
+                   receipt_topic=receipt_topic, sections="\n".join(
+                       ["[consumer commands]\nfilter = gw/gw1/cmd/#",
+                        "yield_to_narrower = 1", *sections]))
+        return sent
+
+    def wait_statuses(self, sent, *commands):
+        """Returns the status in each command's reply."""
+        def replies():
+            found = {one.property("causationid"): one.property("status")
+                     for one in sent.messages()}
+            return {*commands} <= found.keys() and [*map(found.get, commands)]
+        return rig.wait_for(replies, "the replies")
+
+    def test_action_that_had_begun_is_recovered_or_fails(self):
+        db = self.open("actions.db")
+        hardware = Path(self.folder, "hardware")
+        hardware.write_text("begin 0.hold.recoverable\n"
+                            "end 0.hold.recoverable\n", "ascii")
+        sent = self.start()
+        self.keep(rig.Process(
+            self.folder, "pumps",
+            [sys.executable, "-B", release.PUMPS, self.db_path + ".ini"],
+            release.CLIENT_ENV, cwd=self.folder))
+        self.assertEqual(
+            self.wait_statuses(sent, "0.hold.cut", "0.hold.recoverable",
+                               "0.ok.waiting")[:2], ["failed", None])
+        # The waiting command may have expired, which depends on the date.
+        has_run = db.value("SELECT state = 'done' FROM inbox"
+                           " WHERE id = '0.ok.waiting'")
+        self.assertEqual(
+            [line for line in hardware.read_text("ascii").splitlines()
+             if line.startswith("begin")][1:],
+            has_run * ["begin 0.ok.waiting"])
+
+    def run_programs(self):
+        """Returns the ids of the commands whose program has run."""
+        ran = Path(self.folder, "ran")
+        ran.touch()
+        program = f"exec = sh -c 'printenv POSTBAG_ID >>{ran}'"
+        self.wait_statuses(self.start(
+            "[consumer download]\nfilter = gw/gw1/cmd/download", program,
+            "[consumer door]\nfilter = gw/gw1/cmd/door", program,
+            "max_attempts = 1"), "download", "begun", "queued")
+        return ran.read_text("ascii").split()
+
+    def test_interrupted_programs_do_not_run_again(self):
+        self.open("programs.db")
+        self.assertEqual(self.run_programs(), ["queued"])
+        self.assertEqual(self.ok("inbox next", "commands"), "2\n")
+
+    def test_program_with_one_attempt_does_not_run_after_a_restore(self):
+        self.copy("programs.db")
+        self.assertEqual(self.run_programs(), [])
+
+    def test_backlog_is_dated_by_the_stored_start_of_its_boot(self):
+        self.open("boots.db")
+        sent = self.start(receipt_topic="gw/gw1/receipts")
+        sent.wait_payload("backlog 2")
+        message, = (one for one in sent.messages()
+                    if one.payload == "backlog 2")
+        (put_ms,), = release.frozen(
+            "boots.db", "SELECT created_ms FROM outbox WHERE seq = 3")
+        self.assertEqual(message.property("timequality"), "server")
+        self.assertAlmostEqual(
+            datetime.fromisoformat(message.property("time")).timestamp(),
+            put_ms / 1000 + 3 * 3600, delta=1)
+
+    def test_rule_of_topic_prefixes_holds_before_a_relay_starts(self):
+        db = self.open("starter-0130.db")
+        with self.assertRaisesRegex(sqlite3.IntegrityError, "topic_prefixes"):
+            db.put("reading", "other")
 
 
 if __name__ == "__main__":
