@@ -100,6 +100,22 @@ def is_unrecorded(db: Database) -> bool:
     return _may_be_older(is_sealed, *_read(db, "true")[:2])
 
 
+def is_new_to(db: Database, consumer: str) -> bool:
+    """Whether there is a break, recorded or not, after which no worker of the
+    consumer has run. This only reads."""
+    with db.attempt():
+        return is_unrecorded(db) or bool(db.run(
+            "SELECT 1 FROM postbag_break WHERE heartbeat_ms >= ? LIMIT 1",
+            last_beat(db, consumer)))
+    return True  # A seal that cannot be read is not valid.
+
+
+def last_beat(db: Database, consumer: str) -> int:
+    """The time of the consumer's last heartbeat, or 0."""
+    return int(db.run("SELECT coalesce(max(heartbeat_ms), 0) FROM"
+                      " postbag_answering WHERE consumer = ?", consumer)[0][0])
+
+
 def _may_be_older(is_sealed: bool, has_no_outage: bool, beat_ms: int) -> bool:
     """A copy from before the first heartbeat can have commands too."""
     return not is_sealed or bool(beat_ms) and not has_no_outage
