@@ -22,7 +22,8 @@ LIBC = ctypes.CDLL(None)
 
 
 def is_unsynchronized():
-    return LIBC.adjtimex(ctypes.create_string_buffer(256)) == TIME_ERROR
+    state = (ctypes.c_long * 32)()
+    return LIBC.adjtimex(state) == TIME_ERROR and state[3] >= 16000000
 
 
 def filter_clock_calls(action):
@@ -95,15 +96,19 @@ class Clock(ForwardCase):
 
     @unittest.skipUnless("POSTBAG_MOCK_ADJTIMEX" in os.environ,
                          "a sanitizer does not allow LD_PRELOAD")
-    def test_clock_that_busybox_ntpd_has_set_counts_as_synchronized(self):
-        # Each value is a pair. The first part is the status and estimated
-        # error that the mock adjtimex returns. The second is the `timequality`
-        # attribute that a message must then get.
+    def test_clock_that_a_daemon_keeps_counts_as_synchronized(self):
+        # Each value is a pair. The first part is the status and the
+        # errors that the mock adjtimex returns. The second is the attribute
+        # `timequality` that a message must then get.
         states = {
             "boot": ("0x40 16000000", "unsynced"),
             "busybox-at-first": ("0xc1 16000000", None),
             "busybox": ("0x41 16000000", None),
             "ntpd-without-server": ("0x41 16", "unsynced"),
+            "old-ntpd-at-its-start": ("0x41 16 1516", "unsynced"),
+            "chrony-without-rtcsync": ("0x40 300 15999999", None),
+            "timesyncd-with-a-local-rtc": ("0x2041 0 500", None),
+            "chrony-that-has-stopped": ("0x40 300 16000000", "unsynced"),
             "timesyncd-and-date": ("0x2041 16000000", "unsynced")}
         script = ("import sys, postbag; db = postbag.connect(sys.argv[1])\n"
                   "with postbag.transaction(db):\n"
