@@ -110,13 +110,10 @@ int postbag__server_clock_is_awaited(struct server_clock *c, int64_t mono_ms)
     return c->is_expected && !postbag__server_clock_is_sure(c, mono_ms);
 }
 
-int postbag__server_clock_cannot_judge(
-    struct server_clock *c, int64_t end_ms, int64_t mono_ms)
+int postbag__server_clock_may_have_reached(
+    struct server_clock *c, int64_t time_ms, int64_t mono_ms)
 {
-    if (!postbag__server_clock_is_awaited(c, mono_ms))
-        return 0;
     int64_t most_s = atomic_load(&c->most_s);
 
-    return end_ms > postbag__server_clock_ms(c, mono_ms) &&
-           (most_s == 0 || end_ms <= most_s * 1000 + hastened(mono_ms));
+    return most_s == 0 || time_ms <= most_s * 1000 + hastened(mono_ms);
 }

@@ -11,6 +11,7 @@
 #include "inbox/identity/identity.h"
 #include "inbox/inbox_config.h"
 #include "inbox/inbox_store.h"
+#include "inbox/time_wait.h"
 
 /* Start with all zeros. */
 struct command_decoder {
@@ -36,6 +37,8 @@ struct command_decoder {
     char bad_expiry[64];
 
     int64_t expiry_ms; /* the attribute expirytime, or INT64_MAX */
+    /* It is made once for all consumers, because they share the headers. */
+    struct deadline_ruling ruling;
 
     /* Storage for the strings that `arrival` points to. */
     char *headers;

@@ -17,35 +17,37 @@
 /* A lifetime of 0 means no limit, and 1 marks a withdrawn job (job_store.c). */
 enum { SHORTEST_LIFE_MS = 2 };
 
-struct deadline_ruling {
-    int64_t
-        left_ms; /* by the server's clock, or INT64_MAX if that is not needed */
-    int must_wait;
-};
-
-static struct deadline_ruling rule_on_deadline(
+struct deadline_ruling postbag__time_wait_rule(
     struct shared *shared, int64_t end_ms, const struct inbox_now *now)
 {
-    struct server_clock *c = &shared->server_clock;
     struct deadline_ruling r = {.left_ms = INT64_MAX};
 
-    if (postbag__clock_state(shared->port) == CLOCK_TRUSTED)
+    if (shared == NULL || end_ms == INT64_MAX ||
+        postbag__clock_state(shared->port) == CLOCK_TRUSTED)
         return r;
-    /* An answer may arrive between these two calls, so their order matters. */
-    r.must_wait = end_ms > now->wall_ms &&
-                  postbag__server_clock_cannot_judge(c, end_ms, now->mono_ms);
+    struct server_clock *c = &shared->server_clock;
+    /* An answer may arrive between these calls, so the bounds are read last. */
+    int is_awaited = postbag__server_clock_is_awaited(c, now->mono_ms);
+    int is_sure = postbag__server_clock_is_sure(c, now->mono_ms);
     int64_t server_ms = postbag__server_clock_ms(c, now->mono_ms);
+    int is_fast =
+        !postbag__server_clock_may_have_reached(c, now->wall_ms, now->mono_ms);
+    int may_be_valid = end_ms > server_ms;
 
-    if (server_ms != 0 && server_ms > now->wall_ms)
+    r.must_wait = is_awaited && may_be_valid &&
+                  (is_fast || postbag__server_clock_may_have_reached(
+                                  c, end_ms, now->mono_ms));
+    if (is_sure && is_fast && may_be_valid)
+        r.true_ms = server_ms;
+    if (r.true_ms != 0 || (server_ms != 0 && server_ms > now->wall_ms))
         r.left_ms = end_ms - server_ms;
     return r;
 }
 
-void postbag__time_wait_apply(
-    struct shared *shared, struct inbox_arrival *a, int64_t end_ms)
+void postbag__time_wait_apply(struct inbox_arrival *a, struct deadline_ruling r)
 {
-    struct deadline_ruling r = rule_on_deadline(shared, end_ms, &a->now);
-
+    if (r.true_ms != 0)
+        a->now.wall_ms = r.true_ms;
     /* Date the arrival back, so that even the shortest lifetime ends in time. */
     if (r.left_ms < SHORTEST_LIFE_MS) {
         r.left_ms = SHORTEST_LIFE_MS;
@@ -78,7 +80,7 @@ void postbag__time_wait_begin(struct shared *shared, int64_t end_ms)
     const struct postbag_port *port = shared->port;
     const struct inbox_now now = postbag__inbox_now(port, NULL);
 
-    if (rule_on_deadline(shared, end_ms, &now).must_wait)
+    if (postbag__time_wait_rule(shared, end_ms, &now).must_wait)
         shared->server_clock.must_ask = 1;
     else
         shared->server_clock.must_review = 1;
@@ -95,12 +97,16 @@ struct review {
     char held_up[CONSUMER_NAME_BYTES + 1];
 };
 
+/* A consumer recognizes the row that it has taken by received_ms.  So that column may change
+ * only if no consumer can take the row before the review's commit. */
+#define IS_OUT_OF_REACH \
+    " state = 'deferred' OR" IS_WAITING " AND due_ms > ?2 + 3000"
 #define REVIEWED \
     "SELECT arrival, mono_ms, expires_ms," IS_WAITING " AND due_ms > ?2," \
     " iif(json_valid(headers), json_extract(headers, '$.expirytime'), NULL)," \
-    " iif(key IS NULL, consumer, NULL) FROM main.inbox" \
+    " iif(key IS NULL, consumer, NULL)," IS_OUT_OF_REACH " FROM main.inbox" \
     " WHERE boot = ?1 AND mono_ms BETWEEN 0 AND ?2"
-enum { ARRIVAL, ARRIVED_MS, LIFE_MS, WAITS, EXPIRY, KEYLESS_OF };
+enum { ARRIVAL, ARRIVED_MS, LIFE_MS, WAITS, EXPIRY, KEYLESS_OF, OUT_OF_REACH };
 
 /* Returns 1 if the current row waits, and need not do so any longer. */
 static int may_release(struct review *v, struct stmt *s, int must_wait)
@@ -129,25 +135,28 @@ static int review_row(struct review *v, struct stmt *s)
     struct deadline_ruling r = {.left_ms = INT64_MAX};
 
     if (expiry != NULL && postbag__iso8601_read(expiry, &end_ms))
-        r = rule_on_deadline(v->lease->shared, end_ms, &v->now);
+        r = postbag__time_wait_rule(v->lease->shared, end_ms, &v->now);
     int is_released = may_release(v, s, r.must_wait);
+    int is_replaced = r.true_ms != 0 && postbag__col_i64(s, OUT_OF_REACH) != 0;
     int64_t most_ms =
         r.left_ms == INT64_MAX
             ? INT64_MAX
             : greater(now_ms - arrived_ms + r.left_ms, SHORTEST_LIFE_MS);
     int64_t gain_ms = (life_ms <= 0 ? INT64_MAX : life_ms) - most_ms;
 
-    if (!is_released && gain_ms <= NEGLIGIBLE_MS)
+    if (!is_released && !is_replaced && gain_ms <= NEGLIGIBLE_MS)
         return 0;
     if (!v->may_write)
         return 1;
     int err = SQL_RUN(v->lease->db,
         "UPDATE main.inbox SET expires_ms = ifnull(?2, expires_ms),"
         " due_ms = iif(state = 'claimed', min(due_ms, mono_ms + ?2),"
-        " ifnull(?3, due_ms)) WHERE arrival = ?1",
+        " ifnull(?3, due_ms)), received_ms = ifnull(?4, received_ms),"
+        " headers = iif(?4 IS NULL, headers,"
+        " json_remove(headers, '$.expirytime')) WHERE arrival = ?1",
         SQL_INT(postbag__col_i64(s, ARRIVAL)), SQL_INT_IF(gain_ms > 0, most_ms),
-        SQL_INT_IF(
-            is_released, greater(now_ms, arrived_ms + SHORTEST_LIFE_MS)));
+        SQL_INT_IF(is_released, greater(now_ms, arrived_ms + SHORTEST_LIFE_MS)),
+        SQL_INT_IF(is_replaced, r.true_ms - (now_ms - arrived_ms)));
     return err == POSTBAG_OK ? 1 : err;
 }
 

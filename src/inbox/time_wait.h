@@ -6,6 +6,10 @@
  * the columns expires_ms and due_ms.  So if that clock is slow, the relay ends the lifetime
  * in expires_ms at expirytime.  If it cannot tell yet whether expirytime has passed, it
  * sets due_ms to TIME_WAIT_MS after the arrival, and ends that wait when it can.
+ *
+ * If that clock is fast, the lifetime replaces the header expirytime.  After a reboot, the
+ * lifetime counts from received_ms, so that column then gets the server's time.  Otherwise
+ * a clock that has become right would let the command run late.
  */
 #ifndef POSTBAG_SRC_INBOX_TIME_WAIT_H
 #define POSTBAG_SRC_INBOX_TIME_WAIT_H
@@ -17,10 +21,21 @@
 /* After this time without an answer, a command runs by the gateway's clock. */
 enum { TIME_WAIT_MS = 30000 };
 
-/* Shortens the lifetime of an arriving command whose deadline is end_ms, or makes it
- * wait. */
+struct deadline_ruling {
+    /* By the server's clock, or INT64_MAX if that is not needed. */
+    int64_t left_ms;
+    int must_wait;
+    /* The server's time, if the lifetime replaces expirytime.  Otherwise it is 0. */
+    int64_t true_ms;
+};
+
+/* Judges the deadline end_ms, which is INT64_MAX if there is none.  `shared` may be NULL. */
+struct deadline_ruling postbag__time_wait_rule(
+    struct shared *shared, int64_t end_ms, const struct inbox_now *now);
+/* Shortens the lifetime of an arriving command, or makes it wait.  The caller omits the
+ * header expirytime if r.true_ms is set. */
 void postbag__time_wait_apply(
-    struct shared *shared, struct inbox_arrival *a, int64_t end_ms);
+    struct inbox_arrival *a, struct deadline_ruling r);
 /* Makes an arriving command without a key wait as long as an earlier one, so that the two
  * keep their order.  Call it in the transaction that stores the command. */
 POSTBAG_CHECK int postbag__time_wait_follow(
