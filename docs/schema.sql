@@ -564,6 +564,19 @@ CREATE TABLE outbox_boot(boot BLOB PRIMARY KEY,
    mono_ms INTEGER NOT NULL,
    until_ms INTEGER) STRICT, WITHOUT ROWID;
 
+-- Only with requests, or with receipts and an unsynchronized clock
+
+CREATE TABLE outbox_doubt(dest TEXT,
+   n INTEGER,
+   after_seq INTEGER NOT NULL,
+   upto_seq INTEGER,
+   state INTEGER NOT NULL,
+   boot BLOB,
+   from_ms INTEGER,
+   to_ms INTEGER,
+   start_ms INTEGER,
+   PRIMARY KEY(dest, n)) STRICT, WITHOUT ROWID;
+
 -- Only after a retained message was held
 
 CREATE INDEX outbox_held_retained ON outbox_held(dest, topic, seq) WHERE retain;

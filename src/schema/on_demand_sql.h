@@ -50,6 +50,12 @@
     " start_ms INTEGER NOT NULL, slack_ms INTEGER NOT NULL," \
     " mono_ms INTEGER NOT NULL, until_ms INTEGER) STRICT, WITHOUT ROWID"
 
+#define CREATE_OUTBOX_DOUBT \
+    "CREATE TABLE IF NOT EXISTS main.outbox_doubt(dest TEXT, n INTEGER," \
+    " after_seq INTEGER NOT NULL, upto_seq INTEGER, state INTEGER NOT NULL," \
+    " boot BLOB, from_ms INTEGER, to_ms INTEGER, start_ms INTEGER," \
+    " PRIMARY KEY(dest, n)) STRICT, WITHOUT ROWID"
+
 #define CREATE_OUTBOX_HELD_RETAINED \
     "CREATE INDEX IF NOT EXISTS outbox_held_retained" \
     " ON outbox_held(dest, topic, seq) WHERE retain"

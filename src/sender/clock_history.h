@@ -3,8 +3,9 @@
  * What the relay knows of the wall clock's past, so that it can date the rows of a backlog.
  * It is kept only with receipts, and only by the engine's thread.
  *
- * A *start* is the time that a clock gives to the moment of a boot.  The relay notes in RAM
- * which rows appeared while the gateway's clock had which start and state.  The table
+ * A *start* is the time that a clock gives to the moment of a boot.  The relay notes
+ * which rows appeared while the gateway's clock had which start and state.  It stores that
+ * (doubt_store.h) once Node or plain SQL has put a row under a doubted clock.  The table
  * outbox_boot has the starts of the last boots by the server's clock:
  *
  *     boot      The first BOOT_MARK bytes of the boot id.
@@ -18,18 +19,7 @@
 
 #include "base/server_clock.h"
 #include "sender/context.h"
-
-enum { CLOCK_SPANS = 8 };
-
-/* A period without a step of the clock or a change of its state.  The relay sees a change
- * only at its next step, so two neighbours overlap. */
-struct clock_span {
-    int64_t after,
-        upto; /* the rows' seqs; upto is INT64_MAX in the present span */
-    int64_t from_ms, to_ms; /* times since boot, likewise */
-    int64_t start_ms;
-    enum clock_state state;
-};
+#include "sender/doubt_store.h"
 
 struct boot_start {
     int64_t start_ms; /* 0 if it is unknown */
@@ -44,9 +34,18 @@ struct clock_history {
     int count;
     /* The worst state of the first span and of those that no longer fit. */
     enum clock_state earlier;
-    int64_t first_seq; /* the newest row at the first step */
-    int64_t seen_seq,
-        seen_ms;             /* the newest row and the time at the last step */
+    struct clock_span first; /* as it began at this relay's first step */
+    /* The newest row and the time at the last step. */
+    int64_t seen_seq, seen_ms;
+
+    struct doubted_ranges ranges; /* the doubted rows that no span has */
+    int has_changed;              /* outbox_doubt needs a write */
+    int is_open;                  /* it has a doubted span without an end */
+    int is_present_stored;        /* that is the present span */
+    int64_t stored_start_ms;      /* the start of that span */
+    int has_looked_back;          /* at the rows from before the first step */
+    int64_t checked_seq; /* no row up to this one needs a further write */
+
     struct boot_start saved; /* this boot's row of outbox_boot */
     int is_refreshed;        /* this relay has written that row */
     int64_t retry_ms;        /* no save is tried before this time since boot */
@@ -56,13 +55,13 @@ struct clock_history {
  * sent. */
 void postbag__clock_history_step(
     struct clock_history *h, const struct sender_context *ctx, int64_t newest);
-/* Stores this boot's start if it has changed.  Call it outside a transaction.  A failure
- * is not reported, since it only leaves messages undated after a reboot. */
+/* Stores this boot's start and the doubts if they have changed.  Call it outside a
+ * transaction.  A failure is not reported, since it only affects times after a restart. */
 void postbag__clock_history_save(struct clock_history *h);
 
 /* Returns the clock's state at the put of a row of this boot.  If plain SQL has put the
- * row, it also fills in the row's boot and mono_ms where it can.  Returns `unknown` for a
- * row of which the relay knows nothing. */
+ * row, it also fills in the row's boot and mono_ms where it can.  It clears a mono_ms that
+ * is not to be believed.  Returns `unknown` for a row of which no relay knows anything. */
 enum clock_state postbag__clock_history_place(
     const struct clock_history *h, struct row *row, enum clock_state unknown);
 /* Returns the time since boot until which this boot's stored start is sure, or 0. */

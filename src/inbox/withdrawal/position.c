@@ -37,7 +37,7 @@ static int add_tables(struct db *db, const struct consumers *c)
     int err = postbag__exec(db,
         CREATE_INBOX_RUN ";" CREATE_INBOX_REPLY ";" CREATE_INBOX_DEAD_REPLY
                          ";" CREATE_OUTBOX_OVERTAKEN ";" CREATE_OUTBOX_BOOT
-                         ";" CREATE_INBOX_ORIGIN);
+                         ";" CREATE_OUTBOX_DOUBT ";" CREATE_INBOX_ORIGIN);
 
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         const struct consumer *who = &c->list[i];

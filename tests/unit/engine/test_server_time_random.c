@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /* Random reboots, steps of the clock, stalls and absences of the back end give no message a
- * wrong time without a mark, and let no command run late beyond the manual's limits. */
+ * wrong time without a mark, let no command run late beyond the manual's limits, and expire
+ * no valid command while the back end answers. */
 #include "seed.h"
 #include "time_world.h"
 
 enum { EPISODES = 6, EVENTS = 250, TOLERANCE_MS = 5000, WAIT_MS = 30000 };
 
 static uint64_t dice;
-static int relays; /* counts the starts and stops */
 static struct {
     enum way way;
-    int relay;
-    int was_watched; /* a relay was running */
+    uint8_t boot;
+    int is_unseen; /* no relay has run under the clock of its put */
 } origins[MOST_ROWS];
 static int by_server, marked, exempt, on_time, expired;
 
@@ -30,13 +30,15 @@ static int64_t random_error_ms(void)
 }
 
 /* Node and plain SQL cannot mark a row.  A relay with a synchronized clock therefore believes
- * one whose put it has not watched. */
+ * one whose clock no relay has seen, unless Node has put it in this boot. */
 static int is_within_the_limit(const struct dated *row)
 {
     ptrdiff_t n = row - world.rows;
 
-    return origins[n].way >= BY_NODE && !world.is_unsynced &&
-           (origins[n].relay != relays || !origins[n].was_watched);
+    return origins[n].is_unseen && !world.is_unsynced &&
+           (origins[n].way == BY_SQL ||
+               (origins[n].way == BY_NODE &&
+                   origins[n].boot != world.d->sim.boot));
 }
 
 static void check_send(const struct dated *row)
@@ -58,25 +60,50 @@ static void put_random(void)
     int n = world.row_count;
 
     origins[n].way = (enum way)roll(WAYS);
-    origins[n].relay = relays;
-    origins[n].was_watched = world.d->p != NULL;
+    origins[n].boot = world.d->sim.boot;
+    origins[n].is_unseen = 0;
     (void)put_as(origins[n].way, "t", roll(4) == 0);
 }
 
 static void restart(int is_reboot)
 {
+    int first = world.row_count;
+
+    live_ms(TICK_MS);
     if (is_reboot)
         reboot(random_error_ms());
     else
         stop_relay();
-    relays++;
     for (int64_t i = roll(3); i > 0; i--) {
         put_random();
         live_ms(roll(5000));
     }
-    if (roll(8) == 0)
+    int64_t change = roll(8);
+
+    if (change == 0)
         synchronize();
+    else if (change == 1)
+        set_clock(random_error_ms());
+    for (int n = first; n < world.row_count; n++)
+        origins[n].is_unseen = change <= 1;
     start_relay();
+}
+
+/* Earlier commands may hold this one up until their own waits end. */
+static void expect_valid_command_to_run(void)
+{
+    world.up_ms = world.down_ms = roll(700);
+    world.is_back_end_away = 0;
+    mend_link();
+    int n = send_dated(WAIT_MS + 2000);
+
+    work();
+    while (
+        world.commands[n].ran_ms == 0 && true_ms() < world.commands[n].end_ms)
+        live_ms(1000);
+    if (world.commands[n].ran_ms == 0)
+        fail_msg("command %d has expired under a clock that is %lld ms ahead",
+            n, (long long)(world_wall_ms(NULL) - true_ms()));
 }
 
 static void change_network(void)
@@ -113,6 +140,8 @@ static void cause_event(void)
     } else if (n < 97) {
         break_link();
         world.d->sim.mono_us += 5 * HOUR_MS * 1000;
+    } else if (n < 99) {
+        expect_valid_command_to_run();
     }
     live_ms(roll(3) == 0 ? roll(8000) : roll(300));
 }

@@ -43,6 +43,8 @@ static const struct {
         "after a retained message has overtaken older messages"},
     {"outbox_boot", CREATE_OUTBOX_BOOT,
         "with requests, or once a relay has needed the server's time"},
+    {"outbox_doubt", CREATE_OUTBOX_DOUBT,
+        "with requests, or with receipts and an unsynchronized clock"},
     {"outbox_held_retained", CREATE_OUTBOX_HELD_RETAINED,
         "after a retained message was held"},
     {"outbox_filler", CREATE_OUTBOX_FILLER,
