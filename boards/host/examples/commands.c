@@ -267,8 +267,7 @@ int main(int argc, char **argv)
     if (sqlite3_open_v2(argv[1], &db, SQLITE_OPEN_READWRITE, NULL) ||
         sqlite3_busy_timeout(db, 5000) ||
         sqlite3_exec(db,
-            "PRAGMA synchronous = FULL;" /* on disk when COMMIT returns */
-            "PRAGMA wal_autocheckpoint = 250;", /* limits the WAL if no relay runs */
+            "PRAGMA synchronous = FULL", /* on disk when COMMIT returns */
             NULL, NULL, NULL) ||
         prepare(argv[2], NEXT, DEAD) || prepare(argv[3], CREATE, KEEP) ||
         sqlite3_prepare_v2(db, move, -1, &sql[MOVE], NULL) ||

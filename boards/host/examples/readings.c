@@ -16,8 +16,7 @@
 enum { REFUSED = 1, USAGE = 2, LATER = 75 };
 
 static const char settings[] =
-    "PRAGMA synchronous = FULL;"       /* on disk when COMMIT returns */
-    "PRAGMA wal_autocheckpoint = 250;" /* limits the WAL if no relay runs */
+    "PRAGMA synchronous = FULL;" /* on disk when COMMIT returns */
     "CREATE TABLE IF NOT EXISTS reading("
     " sensor TEXT NOT NULL,"
     " celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60))";

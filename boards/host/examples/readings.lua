@@ -38,7 +38,6 @@ local function open(path)
   assert(os.rename(path, path))
   local db = assert(sqlite:connect(path, 5000)) -- the busy timeout in ms
   run(db, "PRAGMA synchronous = FULL") -- on disk when COMMIT returns
-  run(db, "PRAGMA wal_autocheckpoint = 250") -- limits the WAL if no relay runs
   run(db, [[CREATE TABLE IF NOT EXISTS reading(
     sensor TEXT NOT NULL,
     celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60))]])

@@ -35,7 +35,6 @@ celsius=$(text "$3")
 # With it the shell ends, and what it began is rolled back.
 why=$(sqlite3 -batch -bail -cmd '.timeout 5000' "$db" 2>&1 >/dev/null <<SQL
 PRAGMA synchronous = FULL; -- on disk when COMMIT returns
-PRAGMA wal_autocheckpoint = 250; -- limits the WAL if no relay runs
 CREATE TABLE IF NOT EXISTS reading(
   sensor TEXT NOT NULL,
   celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60));

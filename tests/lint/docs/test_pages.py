@@ -111,8 +111,9 @@ class Pages(harness.CliTest):
         self.assertTrue(guide)
         self.assertCountEqual(readme, guide)
 
-    def test_no_example_turns_automatic_checkpoints_off(self):
-        """docs/connection.md says to leave them on."""
+    def test_no_example_changes_the_automatic_checkpoints(self):
+        """docs/connection.md says to leave them on.  A low limit would restart
+        the WAL before the relay's checkpoint_frames."""
         texts = {path: "".join(code for _, code in pages.FENCE.findall(text))
                  for path, text in PAGES.items()}
         texts |= {path: pages.read(path) for path in pages.files(
@@ -120,7 +121,7 @@ class Pages(harness.CliTest):
             if path.startswith("boards/")}
         self.assertIn("boards/host/examples/quickstart.c", texts)
         self.assertEqual([path for path, text in texts.items() if re.search(
-            r"wal_autocheckpoint(\s*=|\((.*?,)?)\s*0\b", text)], [])
+            r"wal_autocheckpoint\s*[=(]", text)], [])
 
     def test_no_page_or_script_reloads_mosquitto(self):
         """docs/brokers.md has the reason."""

@@ -16,7 +16,6 @@ class GatewayApp:
     def __init__(self, path: Path) -> None:
         self.name = path.stem
         self.db = sqlite3.connect(path, timeout=60)
-        self.db.execute("PRAGMA wal_autocheckpoint = 250")
         self.db.execute("CREATE TABLE effect(command TEXT)")
 
     def put(self, count: int) -> None:
