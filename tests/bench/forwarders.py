@@ -105,7 +105,7 @@ class Forwarder(contextlib.ExitStack):
     def select(self, sql):
         """Runs a query for payloads, and returns their message numbers."""
         with contextlib.closing(sqlite3.connect(
-                f"file:{self.disk}/db?mode=ro", 30, uri=True)) as db:
+                f"file:{self.disk}/db?mode=ro", timeout=30, uri=True)) as db:
             return numbers_in(b"".join(row[0] for row in db.execute(sql)))
 
 

@@ -157,7 +157,8 @@ class Gateway:
         self.stack.callback(self.relay.clean_up)
 
     def put(self, kind, values, priority=0, ttl_ms=None):
-        with contextlib.closing(sqlite3.connect(self.db, 60)) as db, db:
+        with contextlib.closing(sqlite3.connect(
+                self.db, timeout=60)) as db, db:
             db.executemany(
                 "INSERT INTO outbox(topic, payload, priority, ttl_ms)"
                 " VALUES (?, ?, ?, ?)",

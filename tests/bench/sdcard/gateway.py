@@ -123,7 +123,7 @@ class Gateway(contextlib.ExitStack):
     def sql(self, text, *values, path=None):
         """Runs a statement without the card, and returns its rows."""
         with contextlib.closing(sqlite3.connect(
-                path or self.db, 60, isolation_level=None)) as db:
+                path or self.db, timeout=60, isolation_level=None)) as db:
             db.execute("PRAGMA synchronous = OFF")
             return db.execute(text, values).fetchall()
 

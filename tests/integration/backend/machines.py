@@ -37,7 +37,7 @@ def program(language, name):
 def read(path, statement, *values):
     """A connection that only reads never makes a checkpoint."""
     with contextlib.closing(sqlite3.connect(
-            f"file:{path}?mode=ro", rig.WAIT_S, uri=True)) as db:
+            f"file:{path}?mode=ro", timeout=rig.WAIT_S, uri=True)) as db:
         return [value for value, in db.execute(statement, values)]
 
 

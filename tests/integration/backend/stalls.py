@@ -129,7 +129,7 @@ class Board:
             cwd=self.folder))
 
     def sql(self, statement, *values):
-        db = sqlite3.connect(self.path, rig.WAIT_S)
+        db = sqlite3.connect(self.path, timeout=rig.WAIT_S)
         with contextlib.closing(db), db:
             return [value for value, in db.execute(statement, values)]
 

@@ -370,7 +370,8 @@ class Long(workers.Case):
         relay = self.relay(name, self.mosquitto.uri(), [], "max_payload = 16M",
                            f"mqtt_version = {version}")
         relay.wait_err("subscribed")
-        with contextlib.closing(sqlite3.connect(f"{name}.db", 30)) as db, db:
+        with contextlib.closing(sqlite3.connect(
+                f"{name}.db", timeout=30)) as db, db:
             db.execute("INSERT INTO outbox(topic, payload, headers)"
                        " VALUES (?, ?, ?)",
                        (f"gw/{name}/data", payload, json.dumps(headers)))

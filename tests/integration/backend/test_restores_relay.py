@@ -88,7 +88,8 @@ class Board:
 
     def sql(self, text, *values):
         with contextlib.closing(sqlite3.connect(
-                self.folder / f"{self.name}.db", rig.WAIT_S)) as db, db:
+                self.folder / f"{self.name}.db",
+                timeout=rig.WAIT_S)) as db, db:
             return [value for value, in db.execute(text, values)]
 
     def put(self, count):

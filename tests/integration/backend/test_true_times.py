@@ -68,7 +68,7 @@ db.exec("BEGIN IMMEDIATE");
 require("postbag").put(db, process.argv[1], "");
 db.exec("COMMIT");"""],
     "sql": [sys.executable, "-B", "-c", """import sqlite3, sys
-with sqlite3.connect("gw.db", 9) as db:
+with sqlite3.connect("gw.db", timeout=9) as db:
     db.execute("INSERT INTO outbox(topic, payload) VALUES (?, '')",
                sys.argv[1:])"""]}
 

@@ -34,7 +34,8 @@ class Writer(threading.Thread):
 
     def run(self):
         try:
-            with contextlib.closing(sqlite3.connect(self.path, 10)) as db:
+            with contextlib.closing(sqlite3.connect(
+                    self.path, timeout=10)) as db:
                 db.execute("PRAGMA synchronous=NORMAL")
                 while not self.must_end.wait(0.002):
                     with db:

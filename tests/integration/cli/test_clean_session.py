@@ -102,7 +102,8 @@ class TwoConnections(RelayCase):
     def test_command_waits_in_memory_for_a_locked_database(self):
         relay = self.start(options="inbox_accept_ms = 100\n")
         self.stored_before("1")
-        with contextlib.closing(sqlite3.connect(self.db, rig.WAIT_S)) as db:
+        with contextlib.closing(sqlite3.connect(
+                self.db, timeout=rig.WAIT_S)) as db:
             db.execute("BEGIN IMMEDIATE")
             self.send("blocked")
             wait_for(lambda: "commands_blocked" in self.findings(), "the wait")

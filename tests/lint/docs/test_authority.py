@@ -112,11 +112,12 @@ class Factory(Case):
                    " -addext extendedKeyUsage=codeSigning")
 
     def test_broker_is_trusted_in_1970(self):
-        self.issue("a")
-        self.assertIn("a.pem: OK", self.shell(
+        self.issue("hub")
+        self.assertIn("hub.pem: OK", self.shell(
             "openssl verify -x509_strict -attime 1 -purpose sslserver"
-            " -verify_hostname a -CAfile postbag-ca/ca.pem a.pem"))
-        self.assertNotIn("1970", self.authority("revoke", "a").split("\n")[0])
+            " -verify_hostname hub -CAfile postbag-ca/ca.pem hub.pem"))
+        self.assertNotIn("1970",
+                         self.authority("revoke", "hub").split("\n")[0])
 
     def test_request_gives_only_its_key(self):
         self.request()

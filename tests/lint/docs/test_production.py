@@ -66,7 +66,8 @@ class Production(harness.CliTest):
         self.reader.follow(PAGE.replace(LAST_COMMAND, ""))
 
     def rows(self, name, sql):
-        with contextlib.closing(sqlite3.connect(self.path(name), 5)) as db:
+        with contextlib.closing(sqlite3.connect(
+                self.path(name), timeout=5)) as db:
             return db.execute(sql).fetchall()
 
     def wait_for_reading(self):
