@@ -70,6 +70,18 @@ from postbag_backend.cli import main
 properties.readUTF = own
 sys.exit(main())
 """
+# A mock of paho-mqtt 2.2, which ends the connection instead of raising.
+SILENT_PAHO = """
+from paho.mqtt import client
+from paho.mqtt.properties import MQTTException
+handle = client.Client._handle_publish
+def handle_silently(self):
+    try:
+        return handle(self)
+    except (LookupError, ValueError, MQTTException):
+        return client.MQTT_ERR_PROTOCOL
+client.Client._handle_publish = handle_silently
+"""
 
 
 def create_if_new(words):
@@ -417,6 +429,23 @@ class Short(Case):
         self.start(*run)
         self.rows(1, "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM postbag_id)")
 
+    def test_message_that_paho_refuses_does_not_block_others(self):
+        broker = self.broker()
+        worker = self.start("run", broker.uri(), program=[
+            sys.executable, "-c", SILENT_PAHO + STRICT_PAHO])
+        worker.pause()
+        self.put(broker, "before")
+        self.put(broker, "bom", "-D", "publish", "user-property",
+                 "partitionkey", "\ufeffkey", "--retain")
+        after = [f"after{number}" for number in range(30)]
+        for payload in after:
+            self.put(broker, payload)
+        worker.resume()
+        self.assertEqual(self.rows(31, "SELECT id FROM postbag_message"),
+                         [(each,) for each in ("before", *after)])
+        self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
+                         [(b"bom",)])
+
 
 class Long(Case):
     def test_commands_work_on_mqtt_311_after_a_broker_restart(self):
@@ -461,23 +490,6 @@ class Long(Case):
         worker.wait_err("subscribed", 2)
         self.relay("a", broker.uri(), [], has_health=False)
         self.assertEqual(self.call(*send, "--wait"), "hi")
-
-    def test_message_that_paho_refuses_does_not_block_others(self):
-        broker = self.broker()
-        worker = self.start("run", broker.uri(),
-                            program=[sys.executable, "-c", STRICT_PAHO])
-        worker.pause()
-        self.put(broker, "before")
-        self.put(broker, "bom", "-D", "publish", "user-property",
-                 "partitionkey", "\ufeffkey", "--retain")
-        after = [f"after{number}" for number in range(30)]
-        for payload in after:
-            self.put(broker, payload)
-        worker.resume()
-        self.assertEqual(self.rows(31, "SELECT id FROM postbag_message"),
-                         [(each,) for each in ("before", *after)])
-        self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
-                         [(b"bom",)])
 
     def test_init_refuses_an_invalid_db_option_and_creates_no_file(self):
         before = set(Path().iterdir())

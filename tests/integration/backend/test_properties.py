@@ -64,6 +64,8 @@ def outcome(reader, data):
     with on_the_workers_connection():
         try:
             _, size = reader.unpack(data)
+        except properties.Refused as error:
+            return type(error.__cause__)
         except Exception as error:
             return type(error)
         return size, texts.end(), [getattr(reader, n, None) for n in NAMES]

@@ -19,6 +19,11 @@ NAMES = {PAYLOAD_FORMAT: "PayloadFormatIndicator",
 _paho_class = importlib.import_module("paho.mqtt.properties").Properties
 
 
+class Refused(Exception):
+    """paho cannot read the properties of a PUBLISH. Since version 2.2, it
+    would swallow its own errors, and only end the connection."""
+
+
 def read_usual(data: bytes) -> tuple[dict[str, object], int]:
     """Returns the properties under paho's names, and how many bytes they take.
     Raises LookupError or ValueError if paho must read them."""
@@ -81,7 +86,12 @@ class _Received:
         except (LookupError, ValueError):
             general = object.__new__(_paho_class)
             general.__init__(PacketTypes.PUBLISH)
-            _, size = general.unpack(data)
+            try:
+                _, size = general.unpack(data)
+            except MemoryError:
+                raise
+            except Exception as error:  # paho's parser raises many kinds
+                raise Refused(error) from error
             self.__dict__ = vars(general)
         return self, size
 
