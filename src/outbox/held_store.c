@@ -331,15 +331,16 @@ int postbag__held_fetch(
     struct stmt s;
     int err = POSTBAG_OK;
     int found = SQL_SELECT(d->db, &s,
-        "SELECT replay, " ROW_COLUMNS " FROM outbox_held"
-        " WHERE dest = ?1 AND seq = ?2",
+        "SELECT replay, " HELD_IS_REPLAY_COPY ", " ROW_COLUMNS
+        " FROM outbox_held WHERE dest = ?1 AND seq = ?2",
         SQL_TEXT(d->name), SQL_INT(seq));
 
     out->is_damaged = 0;
     if (found == 1) {
-        err = postbag__row_read(&s, 1, arena, out);
+        err = postbag__row_read(&s, 2, arena, out);
         out->seq = seq;
         out->is_replay = postbag__col_i64(&s, 0) != 0;
+        out->is_replay_copy = postbag__col_i64(&s, 1) != 0;
     }
     postbag__finish(&s);
     return err == POSTBAG_OK ? found : err;

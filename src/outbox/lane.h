@@ -53,7 +53,8 @@ struct entry {
     int64_t seq;
     uint32_t bytes; /* the size of topic and payload */
     uint32_t key;   /* a hash of the row's key; 0 only if it has no key */
-    unsigned state : 5;
+    unsigned state : 4;
+    unsigned is_chained : 1; /* as in struct row, once the row is being sent */
     /* Set if the row is to be dropped as soon as all older rows are settled. */
     unsigned awaits_drop : 1;
     /* Set if the broker refused this very row, and not only other rows of its

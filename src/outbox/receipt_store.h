@@ -14,6 +14,8 @@
  * - A held row is delivered.  A trigger then makes the copy.
  * - A log row is still unconfirmed when most later rows are settled.  It is copied
  *   so that old log rows can be deleted.
+ * - A resend has not arrived, and later rows of its key wait for it.  The copy keeps the
+ *   number of attempts.
  *
  * If a newer row replaces an owed row by coalescing, the owed row is flagged as
  * replaced.  The flag preserves that fact after the newer row is deleted from
@@ -107,9 +109,9 @@ struct lane_range {
     int64_t after, upto;
 };
 
-/* Called for each unconfirmed row that is listed.  Only the row's seq, topic,
- * headers, priority, retain, lengths and times are set.  They are valid only during
- * the call.  Return 0 to continue.  Any other value ends the listing, and becomes
+/* Called for each unconfirmed row that is listed.  Only the row's seq, topic, key,
+ * headers, priority, retain, coalesces, lengths and times are set.  They are valid only
+ * during the call.  Return 0 to continue.  Any other value ends the listing, and becomes
  * the listing's result. */
 typedef int unconfirmed_fn(void *ctx, const struct row *row);
 
@@ -134,6 +136,10 @@ POSTBAG_CHECK int postbag__receipt_status(
  * cursor `confirmed` may then pass the row.  Returns about how many bytes were
  * written, 0 if the copy already exists, or an error. */
 POSTBAG_CHECK int postbag__receipt_owe(const struct dest *d, int64_t seq);
+/* These write and read the attempts of an owed row.  Unreadable attempts count as 0. */
+POSTBAG_CHECK int postbag__receipt_save_attempts(
+    const struct dest *d, int64_t seq, int64_t attempts);
+int64_t postbag__receipt_attempts(const struct dest *d, int64_t seq);
 /* Reads the message `seq` from outbox_owed, or from the log if it has no copy
  * there.  Returns 1, 0 if it is in neither, or an error. */
 POSTBAG_CHECK int postbag__receipt_fetch(
@@ -152,8 +158,12 @@ POSTBAG_CHECK int postbag__receipt_forget(const struct dest *d, int64_t seq);
  * end will not get it.  The lane's saved cursor must be at or above `seq`. */
 POSTBAG_CHECK int postbag__receipt_drop(
     const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms);
-/* Queues the unconfirmed message `seq` in outbox_held, to be sent again without
- * RETAIN, and deletes any copy in outbox_owed.  With is_dead, the message becomes
+/* Is an older message with the key and priority of the unconfirmed message `seq` held,
+ * and not dead?  Returns 1, 0 or an error. */
+POSTBAG_CHECK int postbag__receipt_follows_held(
+    const struct dest *d, int64_t seq);
+/* Queues the unconfirmed message `seq` in outbox_held, to be sent again without RETAIN
+ * and in the order of its key.  Deletes any copy in outbox_owed.  With is_dead, the message becomes
  * a dead letter instead, with the error HELD_NO_RECEIPT. */
 POSTBAG_CHECK int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms);

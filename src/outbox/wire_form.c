@@ -44,7 +44,7 @@ int postbag__is_event(const struct wire_rules *rules, const struct row *row)
 /* Returns 1 if a forwarded message cannot get a receipt.  That is the case if it
  * has either of these user properties:
  * - "sequence", with any value;
- * - "source", with a value other than ours (the parameter `source`).
+ * - "source", with a value other than ours (the parameter `source`, if that is not NULL).
  *
  * Such a property replaces Postbag's attribute of the same name.  The back end
  * would record the message under the property's value, and so could never confirm
@@ -58,10 +58,16 @@ static int has_foreign_name(const char *headers, const char *source)
         const char *value = after(name, ":source\":\"");
 
         if (after(name, ":sequence\":") != NULL ||
-            (value != NULL && after(after(value, source), "\"") == NULL))
+            (value != NULL && source != NULL &&
+                after(after(value, source), "\"") == NULL))
             return 1;
     }
     return 0;
+}
+
+int postbag__has_own_sequence(const struct row *row)
+{
+    return postbag__is_forwarded(row) && has_foreign_name(row->headers, NULL);
 }
 
 int postbag__needs_receipt(

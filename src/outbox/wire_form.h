@@ -30,6 +30,8 @@ struct wire_rules {
 /* Was the row forwarded from a local broker?  Such a row's first header is
  * postbag.forwarded. */
 int postbag__is_forwarded(const struct row *row);
+/* Does a forwarded row have a property `sequence`, which replaces Postbag's? */
+int postbag__has_own_sequence(const struct row *row);
 /* Returns 1 if the row is always sent without Postbag's attributes, regardless of
  * the option `envelope`. */
 int postbag__is_raw(const char *raw_topics, const struct row *row);

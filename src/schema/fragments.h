@@ -39,6 +39,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
 #define POSTBAG__RESERVED_HEADERS \
     "'specversion','id','source','type','sequence','partitionkey'," \
     "'keyversion','replay','datacontenttype','data','data_base64'"
+/* This name is reserved too.  But the trigger outbox_check lets it pass, so the relay
+ * sends such a header with the prefix x. */
+#define SEQUENCE_AFTER "sequenceafter"
 
 /* True if the inserted row NEW replaces the log row `o` by coalescing.  A row that
  * a relay has reserved for sending is never replaced.  The comparison with sent_hi

@@ -193,6 +193,8 @@ static int fetch_and_send(
         return ATTEMPT_SKIPPED;
     if (!postbag__receipts_admit(&s->receipts, t->lane, &row))
         return ATTEMPT_END_LANE;
+    postbag__receipts_chain(&s->receipts, &row);
+    e->is_chained = row.is_chained != 0;
     result = postbag__retry_admit(&s->retry, t->lane, e, &row, &may_batch);
     if (result == ATTEMPT_PROCEED && may_batch)
         result = postbag__batch_send(&s->batch, t, e, &row);
@@ -271,6 +273,7 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     assert(err != POSTBAG_OK || !postbag__marks_are_unsaved(&s->cursor.marks));
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, 1);
+    postbag__receipts_chain(&s->receipts, row);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(&s->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK)

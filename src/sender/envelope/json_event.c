@@ -90,7 +90,8 @@ static int keeps_name(struct stmt *header)
 static int is_ours(const char *name)
 {
     static const char names[] = POSTBAG__RESERVED_HEADERS
-        ",'time','timequality','expirytime','baggage','responsetopic',"
+        ",'" SEQUENCE_AFTER
+        "','time','timequality','expirytime','baggage','responsetopic',"
         "'correlationdata','correlationdatahex'";
     char quoted[32];
 
@@ -164,7 +165,7 @@ static int select_headers(struct db *db, struct stmt *s, const char *headers)
 {
     return SQL_SELECT(db, s,
         "SELECT key, " HEADER_AS_TEXT ", key IN (" POSTBAG__RESERVED_HEADERS
-        "), " HEADER_AS_JSON
+        ", '" SEQUENCE_AFTER "'), " HEADER_AS_JSON
         " FROM json_each(postbag_json(?1)) WHERE " HEADER_IS_SENT,
         SQL_TEXT(headers));
 }
@@ -479,6 +480,7 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
         "   'timequality', iif(max(key IN ('time', 'timequality')),"
         "    NULL, ?14),"
         "   'sequence', ?5, 'partitionkey', ?6, 'keyversion', ?7,"
+        "   '" SEQUENCE_AFTER "', ?15,"
         "   'datacontenttype', ?8, 'replay', json(?13),"
         "   'expirytime', ifnull(max(iif(key = 'expirytime', text, NULL)), ?9),"
         "   'responsetopic', max(iif(key = 'response_topic', text, NULL)),"
@@ -493,7 +495,8 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
         SQL_TEXT(a->key_version), SQL_TEXT(content_type_of(row, data.form)),
         SQL_TEXT(expiry_of(row, a->put_ms, expiry)), SQL_TEXT(headers),
         SQL_INT(data.form), SQL_TEXT_N(data.bytes, data.len),
-        SQL_TEXT(a->replay), SQL_TEXT(a->time_quality));
+        SQL_TEXT(a->replay), SQL_TEXT(a->time_quality),
+        SQL_TEXT(a->sequence_after));
     if (err == POSTBAG_OK)
         err = take_event(j, &s, out);
     postbag__finish(&s);

@@ -17,11 +17,15 @@
 #define HEADER_AS_TEXT \
     "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
 
+enum { AFTER_SIZE = 64 };
+
 /* The event attributes that Postbag sets.  A NULL attribute is omitted. */
 struct attributes {
-    char id[37], when[RFC3339_SIZE], sequence[64], version[24];
+    char id[37], when[RFC3339_SIZE], sequence[64], version[24],
+        after[AFTER_SIZE];
     const char *source, *type, *key, *key_version, *replay;
     const char *time, *time_quality;
+    const char *sequence_after;
     int64_t put_ms; /* the value of `time`, or 0 */
 };
 

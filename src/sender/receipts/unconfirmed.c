@@ -13,14 +13,13 @@ static void summarize(struct unconfirmed_list *u, const struct receipt *row)
 {
     struct lane_receipts *lane = &u->lanes[row->lane];
 
-    if (row->state >= RECEIPT_DONE) {
-        u->done++;
+    u->unsaved += row->state >= RECEIPT_DONE || row->has_unsaved_resends;
+    if (row->state >= RECEIPT_DONE)
         return;
-    }
     lane->all += row->weight;
     if (row->state == RECEIPT_LOST)
         lane->lost += row->weight;
-    if (row->state == RECEIPT_MISSING && row->resends > 0)
+    if (row->state == RECEIPT_MISSING && (row->resends > 0 || row->is_waiting))
         lane->resting += row->weight;
     if (row->state == RECEIPT_SENT && !row->is_asked)
         lane->unasked += row->weight;
@@ -43,7 +42,7 @@ void postbag__unconfirmed_update(struct unconfirmed_list *u)
         u->lanes[i] = (struct lane_receipts){.oldest = INT64_MAX};
     u->due_us = INT64_MAX;
     u->asked_us = 0;
-    u->done = 0;
+    u->unsaved = 0;
     for (size_t i = 0; i < u->count; i++) {
         if (u->rows[i].state == RECEIPT_DONE && !u->rows[i].is_owed)
             continue;
@@ -82,6 +81,31 @@ size_t postbag__unconfirmed_seek(const struct unconfirmed_list *u, int64_t seq)
             high = middle;
     }
     return low;
+}
+
+static int is_in_chain(const struct receipt *row, int lane, uint32_t chain)
+{
+    return row->chain == chain && row->lane == lane &&
+           row->state < RECEIPT_DONE;
+}
+
+struct receipt *postbag__unconfirmed_before(
+    const struct unconfirmed_list *u, int64_t seq, int lane, uint32_t chain)
+{
+    for (size_t i = chain == 0 ? 0 : postbag__unconfirmed_seek(u, seq); i > 0;)
+        if (is_in_chain(&u->rows[--i], lane, chain))
+            return &u->rows[i];
+    return NULL;
+}
+
+struct receipt *postbag__unconfirmed_after(
+    const struct unconfirmed_list *u, const struct receipt *row)
+{
+    for (size_t i = (size_t)(row - u->rows) + 1;
+         row->chain != 0 && i < u->count; i++)
+        if (is_in_chain(&u->rows[i], row->lane, row->chain))
+            return &u->rows[i];
+    return NULL;
 }
 
 void postbag__unconfirmed_add(

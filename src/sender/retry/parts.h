@@ -6,6 +6,7 @@
 
 #include "mqtt/result_queue.h"
 #include "sender/expiry/expiry.h"
+#include "sender/receipts/receipts.h"
 #include "sender/retry/suspicion.h"
 #include "sender/transmit.h"
 
@@ -216,6 +217,7 @@ struct retry {
     struct held_queue *held;
     const struct expiry *expiry;
     struct transmit *transmit;
+    struct receipts *receipts;
 
     struct probe probe;
     struct passing passing;
