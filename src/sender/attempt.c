@@ -191,8 +191,9 @@ static int fetch_and_send(
     if (waits_for_key(s, t->lane, e) ||
         postbag__retain_must_wait(&s->flow.window, &row))
         return ATTEMPT_SKIPPED;
-    if (!postbag__receipts_admit(&s->receipts, t->lane, &row))
-        return ATTEMPT_END_LANE;
+    result = postbag__receipts_admit(&s->receipts, t->lane, &row);
+    if (result != ATTEMPT_PROCEED)
+        return result;
     postbag__receipts_chain(&s->receipts, &row);
     e->is_chained = row.is_chained != 0;
     result = postbag__retry_admit(&s->retry, t->lane, e, &row, &may_batch);
@@ -263,9 +264,11 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     int admission;
     int err;
 
-    if (!postbag__held_queue_may_send(&s->held) ||
-        !postbag__receipts_admit(&s->receipts, t->lane, row))
+    if (!postbag__held_queue_may_send(&s->held))
         return ATTEMPT_END_LANE;
+    admission = postbag__receipts_admit(&s->receipts, t->lane, row);
+    if (admission != ATTEMPT_PROCEED)
+        return admission;
     admission = postbag__retry_admit_held(&s->retry, t, row, &is_alone);
     if (admission > ATTEMPT_PROCEED)
         return admission;

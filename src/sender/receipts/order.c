@@ -20,7 +20,7 @@
 /* A row with a TTL could expire while it waits, or while others wait for it. */
 static int may_wait(const struct receipts *r, const struct row *row)
 {
-    return row->ttl_ms <= 0 && !row->is_replay_copy &&
+    return r->is_on && row->ttl_ms <= 0 && !row->is_replay_copy &&
            sender_needs_receipt(r->ctx, row);
 }
 
@@ -59,7 +59,9 @@ void postbag__receipts_chain(struct receipts *r, struct row *row)
 {
     const struct envelope *envelope = r->transmit->envelope;
 
-    row->is_chained = r->is_on && row->key != NULL && may_wait(r, row);
+    row->is_chained = row->key != NULL && may_wait(r, row);
+    row->may_be_dated =
+        postbag__receipts_may_date_later(r, row) && may_wait(r, row);
     row->predecessor = 0;
     if (!row->is_chained)
         return;

@@ -22,6 +22,8 @@ struct dated {
     int64_t true_ms;
     int sends;
     /* Of the last send. */
+    long long seq;
+    int is_ignored; /* it names itself as its predecessor */
     int64_t error_ms, sent_ms;
     char quality[16];
 };
@@ -117,6 +119,8 @@ static inline void hear_message(void *ctx, const struct fake_sent *s)
     struct dated *row = &world.rows[strtol(s->payload, NULL, 10)];
 
     row->quality[0] = '\0';
+    row->seq = s->seq;
+    row->is_ignored = 0;
     for (size_t i = 0; i < s->frame->property_count; i++) {
         const struct postbag_property *p = &s->frame->properties[i];
 
@@ -124,12 +128,32 @@ static inline void hear_message(void *ctx, const struct fake_sent *s)
             assert_true(postbag__iso8601_read(p->value, &time_ms));
         if (strcmp(p->name, "timequality") == 0)
             (void)snprintf(row->quality, sizeof(row->quality), "%s", p->value);
+        if (strcmp(p->name, "sequenceafter") == 0)
+            row->is_ignored = strtoll(p->value, NULL, 10) == s->seq;
     }
     row->sends++;
     row->error_ms = llabs(time_ms - row->true_ms);
     row->sent_ms = true_ms();
     if (world.check != NULL)
         world.check(row);
+}
+
+/* Returns the ranges of all numbers except those of the ignored messages, as JSON. */
+static inline const char *stored_ranges(void)
+{
+    static char text[MOST_ROWS * 16];
+    long long low = 0;
+    char *end = text + sprintf(text, "[");
+
+    for (int i = 0; i < world.row_count; i++) {
+        if (!world.rows[i].is_ignored)
+            continue;
+        if (low < world.rows[i].seq)
+            end += sprintf(end, "[%lld,%lld],", low, world.rows[i].seq - 1);
+        low = world.rows[i].seq + 1;
+    }
+    (void)sprintf(end, "[%lld,%d]]", low, INT32_MAX);
+    return text;
 }
 
 static inline void answer_questions(void)
@@ -146,9 +170,10 @@ static inline void answer_questions(void)
         }
         f.payload = sql_text(world.d->t.app,
             "SELECT json_object('stream', q ->> 'stream', 'nonce', q ->> "
-            "'nonce', 'have', q -> 'ask', 'time_ms', %lld)"
+            "'nonce', 'have', json('%s'), 'time_ms', %lld)"
             " FROM (SELECT '%s' AS q)",
-            (long long)world.questions[i].time_ms, world.questions[i].text);
+            stored_ranges(), (long long)world.questions[i].time_ms,
+            world.questions[i].text);
         f.payload_len = strlen(f.payload);
         if (out->is_up)
             assert_ok(
