@@ -37,7 +37,7 @@ import postbag  # noqa: E402
 PUTS = 1000
 TOPIC, PAYLOAD, READING = "gw/gw1/data/level", bytes(256), {"level": 21.5}
 WEEK_S = 7 * 86400
-LAST = git_history.LAST
+BASELINE = "0.12.0"  # TARGETS are ratios to this release.
 SETUP = wear.Settings("setup", ("--remote",))
 COMMANDS, FEW, MANY, ARCHIVED = 2000, 100, 2000, 100000
 LANGUAGES = {"Python": (sys.executable, "work.py"),
@@ -164,10 +164,10 @@ def command_rows(lab, gateway):
     for language in LANGUAGES:
         for work, what in WORKS.items():
             yield ratio_row(
-                lab, f"{language}: CPU for {what} / {LAST}",
+                lab, f"{language}: CPU for {what} / {BASELINE}",
                 *(functools.partial(gateway.work_us, client(language, source),
                                     work, COMMANDS)
-                  for source in (git_history.checkout(LAST), ROOT)),
+                  for source in (git_history.checkout(BASELINE), ROOT)),
                 most=TARGETS.get((language, work)))
 
 

@@ -19,9 +19,7 @@ SENDER = """
 import contextlib, sys, time
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.worker import loop
-# The two releases have take_due in different modules.
-dispatch = getattr(loop, 'dispatch', None) or loop.commands
+from postbag_backend.worker.loop import dispatch
 db = open_database(sys.argv[1], False)
 transaction, db.transaction = db.transaction, contextlib.nullcontext
 for _ in sys.stdin:

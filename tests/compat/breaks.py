@@ -4,4 +4,4 @@ as they are. Each item here has its step in docs/upgrading.md."""
 
 # The tests of released names pass over these, such as "COMMAND --FLAG", a
 # function or a header.
-REMOVED: set[str] = set()
+REMOVED = {"postbag_linux_port_v6", "postbag_linux_port_v7"}

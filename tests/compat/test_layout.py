@@ -16,7 +16,9 @@ CPUS = dict(line.split()[:2] for line in (
     release.HERE.parents[1] / "boards/cpus").read_text("utf-8").splitlines()
     if not line.startswith("#")) | {"amd64": "x86_64-linux-gnu"}
 # On amd64, postbag_consumer_options has padding after this field.
-PADDED = "uint32_t reply_priority;"
+PADDED = "uint32_t yield_to_narrower;"
+LAST_OF_PORT = ("(*overwrite_file)(\n"
+                "        void *ctx, const char *path, const void *buf, size_t len);\n")
 
 
 class Layout(unittest.TestCase):
@@ -87,8 +89,7 @@ class Layout(unittest.TestCase):
     def test_layout_check_accepts_fields_appended_to_a_struct(self):
         self.assertEqual(self.errors_after(
             ("inbox.h", PADDED, "uint32_t reserved_9, added;\n"),
-            ("port.h", "struct sqlite3_vfs *vfs, const char *path);\n",
-             "int (*added)(void *ctx);\n")), {})
+            ("port.h", LAST_OF_PORT, "int (*added)(void *ctx);\n")), {})
 
 
 if __name__ == "__main__":

@@ -229,33 +229,27 @@ class Corners(Case):
     def test_upgrade_and_fallback_in_the_middle_of_doses(self):
         released = self.build_released()
         self.connect(released)
-        begun, waiting = self.order_until("motor"), self.order()
-        self.wait_state(waiting, "answered")  # which meant "accepted"
+        begun, waiting = self.order_until("motor"), self.queue()
         self.firmware.kill()
-        # This one ended while the outbox was full.
+        self.release("motor")
+        # The starter of 0.12.0 left this one when the outbox was full.
         self.db.run("INSERT INTO dose(command, litres, state)"
                     " VALUES ('earlier', 99, 'done')")
         self.restart()
-        self.wait_state(begun, "unknown")
-        self.wait_state(waiting, "expired")
+        self.check(begun, "unknown", ["on"])
+        self.check(waiting, "answered", WHOLE)
         self.assertEqual(rig.wait_for(lambda: self.server.rows(
             "SELECT CAST(payload AS text) ->> 'result' FROM tank_message"
             " WHERE CAST(payload AS text) LIKE '%earlier%'"), "its result"),
             [("done",)])
 
-        action = self.order_until("motor")
+        begun, waiting = self.order_until("motor"), self.queue()
         self.firmware.kill()
         self.release("motor")
         self.restart(released)
-        order = self.order(key="other")
-        rig.wait_for(lambda: self.motor(order) == WHOLE, "an order runs")
-        self.assertEqual(self.firmware.end(), 0)
-        self.assertIn(self.state(action), ("waiting", "unknown"))
-        self.restart()
-        self.check(action, "unknown", ["on"])
+        self.check(begun, "unknown", ["on"])
+        self.check(waiting, "answered", WHOLE)
         self.check_end()
-        self.assertEqual(list(map(self.motor, (begun, waiting, order))),
-                         [["on"], [], WHOLE])
         self.assertEqual(self.db.value("PRAGMA user_version"), 4)
 
     def test_all_else_goes_on_during_a_dose_and_another_expires(self):

@@ -75,9 +75,7 @@ class Cxx(unittest.TestCase):
         with open(path, "w", encoding="utf-8") as file:
             file.write(text.replace("#ifdef __cplusplus", "#if 0"))
         names, asked = self.asked_for("c++17")
-        self.assertEqual(names - asked,
-                         {"postbag_linux_port", "postbag_linux_port_v6",
-                          "postbag_linux_port_v7"})
+        self.assertEqual(names - asked, {"postbag_linux_port"})
 
 
 if __name__ == "__main__":

@@ -328,9 +328,13 @@ CASE(test_copy_that_respects_our_locks_is_no_problem)
     assert_false(reports_second_copy());
 }
 
-CASE(test_copy_is_reported_to_a_binary_for_0_11_0)
+CASE(test_copy_is_reported_if_the_port_claims_no_locks)
 {
-    port = postbag_linux_port_v6();
+    static struct postbag_port lacking;
+
+    lacking = *port;
+    lacking.claim_locks = NULL;
+    port = &lacking;
     assert_true(reports_second_copy());
 }
 
@@ -452,17 +456,6 @@ CASE(test_other_databases_keep_their_posix_locks)
     assert_int_equal(lock_on("2-shm", WRITER), POSIX_LOCK);
     assert_ok(sqlite3_close(other));
     assert_int_equal(descriptors(), count);
-}
-
-CASE(test_writer_with_the_table_of_0_11_0_works_beside_a_newer_one)
-{
-    port = postbag_linux_port_v6();
-    open_used();
-    struct postbag_writer *old = w;
-    port = postbag_linux_port();
-    open_used();
-    assert_ok(commit_on(old));
-    assert_ok(commit_on(w));
 }
 
 CASE(test_closed_standard_streams_do_not_become_the_database)

@@ -57,14 +57,6 @@ static int act_texts(struct torture *t)
         NOTE_BARE(t, postbag_linux_port)->struct_size ==
             sizeof(struct postbag_port),
         "the port has another size");
-    EXPECT(t,
-        NOTE_BARE(t, postbag_linux_port_v6)->struct_size <
-            sizeof(struct postbag_port),
-        "the port of 0.11.0 has grown");
-    EXPECT(t,
-        NOTE_BARE(t, postbag_linux_port_v7)->struct_size <
-            sizeof(struct postbag_port),
-        "the port of 0.12.0 has grown");
     const struct postbag_command made = {.struct_size = sizeof(made)};
     EXPECT(t, NOTE(t, postbag_reject, &made, "no") == POSTBAG_REJECT,
         "a command that the caller has made is not rejected");

@@ -21,7 +21,6 @@ from samples import health
 
 RULES = "postbag-backend.rules.yml"
 DIST = backend.ROOT / "port/dist/prometheus"
-HOUR_MS = 3600000
 LOSSES = ("limit_drops", "dead", "refused", "recreated", "replies_dropped",
           "receipts_expired")
 DARK, LOSING = "PostbagGatewayDark", "PostbagGatewayLosing"
@@ -100,29 +99,12 @@ class Alerts:
         self.assert_alerts(("PostbagGatewayCritical", "critical"),
                            (LOSING, "warning"), limit=1)
 
-    def test_expiry_after_a_resend_warns_without_an_alert(self):
-        for name, state, sends, hours in (
-                ("resent", "answered", 1, 23), ("unanswered", "waiting", 1, 1),
-                ("drops", "answered", 1, 1), ("earlier", "answered", 1, 26),
-                ("rejected", "rejected", 1, 1), ("unsent", "expired", 0, 1)):
-            self.report(name, "receipts_expired",
-                        *["limit_drops"] * (name == "drops"))
-            self.sql("INSERT INTO postbag_request(id, gateway, name, payload,"
-                     " state, sends, first_sent_ms) VALUES (?, ?, 'resend', ?,"
-                     " ?, ?, {now} - ?)", name, name, b"{}", state, sends,
-                     hours * HOUR_MS)
-        alerts = [(LOSING, "warning", name)
-                  for name in ("drops", "earlier", "rejected", "unsent")]
-        self.assertEqual(len(self.names("/?show=warning")), 6)
-        self.assert_alerts(*alerts)
-        # Days pass without a new report, as if the gateways had left.
-        for table, time in ("request", "first_sent_ms"), ("report",
-                                                          "reported_ms"):
-            self.sql(f"UPDATE postbag_{table} SET {time} = {time} - ?",
-                     72 * HOUR_MS)
-        self.assert_alerts(*alerts)
-        self.report("resent", "receipts_expired")
-        self.assert_alerts(*alerts, (LOSING, "warning", "resent"))
+    def test_expiry_alerts_also_after_a_resend(self):
+        self.report("a", "receipts_expired")
+        self.sql("INSERT INTO postbag_request(id, gateway, name, payload,"
+                 " state, sends, first_sent_ms) VALUES ('1', 'a', 'resend', ?,"
+                 " 'answered', 1, {now})", b"{}")
+        self.assert_alerts((LOSING, "warning", "a"))
 
     def test_old_command_alerts_only_if_its_gateway_is_online(self):
         too_old = "PostbagBackendCommandTooOld", "warning"

@@ -6,7 +6,6 @@
 """A fleet of the last release follows "Upgrading" and falls back, while
 messages and commands keep flowing. Its server and gateways are those of that
 release's "Run a fleet", and keep their configuration throughout."""
-import json
 import time
 
 import git_history
@@ -46,7 +45,7 @@ COUNT_RUNS = ("CREATE TABLE run(n); CREATE TRIGGER counts BEFORE INSERT ON"
 STREAMS = """SELECT gateway, count(*) FROM postbag_message
     WHERE topic LIKE '%/count' GROUP BY 1
     UNION ALL SELECT gateway || name, count(*) FROM postbag_command
-    WHERE state = 'answered' GROUP BY 1"""
+    WHERE state <> 'waiting' GROUP BY 1"""
 
 
 def sent(machine):
@@ -162,8 +161,6 @@ class Upgrade(guide.Case):
         rig.wait_for(lambda: not self.sql(
             "SELECT id FROM postbag_command WHERE state = 'waiting'"),
             "no command waits", 180)
-        rig.wait_for(lambda: not query(self.starter, "SELECT * FROM dose"),
-                     "each dose has its result", 180)
 
     def payloads(self, topic):
         return self.sql("SELECT convert_from(payload, 'UTF8') FROM"
@@ -171,26 +168,31 @@ class Upgrade(guide.Case):
 
     def assert_each_took_effect_once(self):
         self.assert_all_arrive_once()
+        # The starter's dose is an action, so its stop and its kill may each
+        # have ended one.
+        ended = self.sql("SELECT id FROM postbag_command"
+                         " WHERE state <> 'answered'").split()
+        self.assertLessEqual(len(ended), 2)
+        self.assertEqual([each for each in ended if "gw2dose" not in each], [])
         for name, gateway in self.gateways.items():
             self.assertCountEqual(
                 map(int, self.payloads(f"gw/{name}/data/count")),
                 range(1, sent(gateway) + 1))
-            self.assertEqual(query(
-                gateway, "SELECT id, state FROM inbox WHERE state != 'done'"),
-                "")
+            self.assertCountEqual(
+                query(gateway,
+                      "SELECT id FROM inbox WHERE state != 'done'").split(),
+                [each for each in ended if each.startswith(name)])
             gateway.shell.run(f"runuser -u firmware -- postbag verify {DB}")
         count = sent(self.server)
-        self.assertEqual(
-            self.sql("SELECT state, count(*) FROM postbag_command GROUP BY 1"),
-            f"answered|{3 * count}")
+        self.assertEqual(self.sql("SELECT count(*) FROM postbag_command"),
+                         str(3 * count))
         numbers = range(1, count + 1)
         self.assertEqual(query(
             self.python, "SELECT command FROM dose ORDER BY rowid").split(),
             [f"gw1dose{n}" for n in numbers])
-        self.assertCountEqual(
-            [json.loads(each)["command"]
-             for each in self.payloads("gw/gw2/evt/dose")],
-            [f"gw2dose{n}" for n in numbers])
+        self.assertEqual(query(
+            self.starter, "SELECT count(*), max(attempts) FROM inbox"
+            " WHERE topic LIKE '%/dose'"), f"{count}|1")
         self.assertEqual(query(self.starter, "SELECT count(*) FROM run"),
                          str(count))
         self.assertEqual(self.sql("TABLE postbag_dead"), "")

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the writer in a process that forks, closes descriptors or loses its
  * file locks. A commit must either persist or fail. The files and the Linux
- * port are real, and the transport is a mock.  The cases run twice, because only the
- * port's table of 0.11.0 leaves SQLite with locks that a close can drop. */
+ * port are real, and the transport is a mock.  The cases run twice, because only a
+ * port without claim_locks leaves SQLite with locks that a close can drop. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
@@ -27,6 +27,7 @@ static struct postbag *engine;
 static struct postbag_writer *w;
 static struct postbag_fault why;
 static const struct postbag_port *port, *table;
+static struct postbag_port without_claims;
 
 static int open_writer(struct postbag_writer **out)
 {
@@ -229,7 +230,7 @@ CASE(test_commit_fails_if_another_process_wrote_while_the_lock_was_lost)
 {
     char line[256];
 
-    port = postbag_linux_port_v6();
+    port = &without_claims;
     (void)snprintf(line, sizeof(line),
         "sqlite3 %s 'INSERT INTO state VALUES (1)'", t.path);
     assert_ok(open_writer(&w));
@@ -248,7 +249,7 @@ CASE(test_commit_fails_if_another_process_wrote_while_the_lock_was_lost)
 
 CASE(test_commit_fails_after_the_exclusive_lock_was_lost)
 {
-    port = postbag_linux_port_v6();
+    port = &without_claims;
     assert_ok(sqlite3_close(t.app));
     assert_ok(
         sqlite3_open_v2(t.path, &t.app, SQLITE_OPEN_READWRITE, "unix-excl"));
@@ -431,7 +432,9 @@ CASE(test_descriptor_opened_by_another_thread_causes_no_data_race)
 
 int main(void)
 {
-    table = postbag_linux_port_v6();
+    without_claims = *postbag_linux_port();
+    without_claims.claim_locks = NULL;
+    table = &without_claims;
     int failures = run_cases();
     table = postbag_linux_port();
     return failures + run_cases();
