@@ -5,14 +5,14 @@
  * the puller's part.
  *
  * The relay keeps a row in the table inbox_fetch for each consumer without a handler.
- * It says that no command after the arrival `upto` has been fetched.  Release 0.12.0,
- * the clients and plain SQL record nothing.  So `upto` is NULL until a puller that does
- * has polled, and then starts at the inbox's newest command.
+ * It says that no command after the arrival `upto` has been fetched.  The clients and
+ * plain SQL record nothing.  So `upto` is NULL until a puller that does record has
+ * polled, and then starts at the inbox's newest command.
  *
  * The row counts only while all of these hold:
  * - `boot` is this boot.  A fetch is not synced, so a power cut can undo its record.
- * - `epoch` is that of the lease of `dest`.  A relay of release 0.12.0 raises only the
- *   lease's, so a fallback voids the row.
+ * - `epoch` is that of the lease of `dest`.  Each relay carries it over, and the pullers
+ *   of release 0.13.0 depend on that.
  * - `token` is the content of the file <db>-fetches.  A puller that cannot commit its
  *   fetch empties that file, which needs neither the write lock nor free space.
  * - The command was not in a restored database (schema/restored.h).

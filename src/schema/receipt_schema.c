@@ -29,7 +29,7 @@ static const char add[] =
      * highest skipped seq in the column purge_upto.  postbag__receipt_save deletes
      * the skipped rows once they are confirmed.
      *
-     * Our own purge spares such rows.  But release 0.12.0 verifies this trigger and
+     * Our own purge spares such rows.  But release 0.13.0 verifies this trigger and
      * the two for a relay without receipts below, and drops them by name. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"

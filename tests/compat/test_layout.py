@@ -18,7 +18,8 @@ CPUS = dict(line.split()[:2] for line in (
 # On amd64, postbag_consumer_options has padding after this field.
 PADDED = "uint32_t yield_to_narrower;"
 LAST_OF_PORT = ("(*overwrite_file)(\n"
-                "        void *ctx, const char *path, const void *buf, size_t len);\n")
+                "        void *ctx, const char *path, const void *buf,"
+                " size_t len);\n")
 
 
 class Layout(unittest.TestCase):

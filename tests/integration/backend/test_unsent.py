@@ -153,7 +153,7 @@ class Rules(Case):
         self.assertEqual(self.sql("SELECT id FROM postbag_unsent"), [])
 
     def test_word_that_has_not_changed_the_time_holds_too(self) -> None:
-        """The last release skips a locked command when its answer comes. A
+        """Release 0.12.0 has skipped a locked command when its answer came. A
         reply can come in the millisecond of the cancel."""
         self.cancel("x")
         self.sql("UPDATE postbag_request SET state = 'answered', reply = ?",

@@ -7,7 +7,7 @@ from argparse import Action, ArgumentParser, ArgumentTypeError
 from collections.abc import Iterable, Iterator
 
 PREFIX = "POSTBAG_BACKEND_"
-# This has no flag, so that a worker of 0.12.0 starts with the same options.
+# This setting has no flag.
 READ_ONLY_ORM = PREFIX + "READ_ONLY_ORM"
 SWITCH = {"1": True, "true": True, "yes": True,
           "0": False, "false": False, "no": False}

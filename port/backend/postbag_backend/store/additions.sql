@@ -115,7 +115,7 @@ CREATE TABLE postbag_gap(
   first_missing bigint NOT NULL,
   lost boolean NOT NULL);
 
--- The first part of status_view.GATEWAYS. Release 0.12.0 reads this view and
+-- The first part of status_view.GATEWAYS. Release 0.13.0 reads this view and
 -- adds the second part itself, so a new problem does not belong here.
 CREATE VIEW postbag_judged AS
 WITH counts AS (
