@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests what `postbag-backend push` posts next, and when it gives up."""
+import json
 import logging
 import random
 import unittest
@@ -68,13 +69,14 @@ class Case(unittest.TestCase):
     def wait(self, seconds, reason=None):
         self.now += seconds
 
-    def store(self, numbers, gateway=lambda number: "a"):
+    def store(self, numbers, gateway=lambda number: "a",
+              attributes=lambda number: {}):
         self.stored_at.update(dict.fromkeys(numbers, self.now))
         self.db.insert(
             "postbag_message",
             "gateway, topic, source, unprotected, attributes, payload",
-            [(gateway(each), "t", "", True, "{}", b"%d" % each)
-             for each in numbers])
+            [(gateway(each), "t", "", True, json.dumps(attributes(each)),
+              b"%d" % each) for each in numbers])
 
     def run_for(self, seconds, poll_s=sender.POLL_S):
         end = self.now + seconds
@@ -389,6 +391,80 @@ class Fleet(Case):
         self.assertEqual((len(self.calls), self.now // 100), (1, 1))
         self.run_for(300)
         self.assertEqual(len(self.accepted), 45)
+
+
+class Keys(Case):
+    """The last digit of a number gives its lane: 0 to 3 are the priorities of
+    one key, 4 to 7 those of another, and 8 and 9 have no order."""
+
+    def store_keyed(self, numbers, gateway=lambda number: "a"):
+        self.store(numbers, gateway, lambda n: {} if n % 10 > 7 else {
+            "partitionkey": f"key{n % 10 // 4}",
+            "sequenceafter": f"0/{n % 10 % 4}"})
+
+    def assert_in_order(self):
+        for digit in range(8):
+            lane = [each for each in self.accepted if each % 10 == digit]
+            self.assertEqual(lane, sorted(lane))
+
+    def test_only_its_own_key_and_priority_wait_for_a_failing_message(self):
+        for failure, case in self.cases(BROKEN, BUSY):
+            with case:
+                self.store_keyed(range(200))
+                self.refuse([0], failure)
+                self.run_for(60)
+                self.store_keyed([200, 201])
+                self.run_for(31)
+                self.assertCountEqual(self.accepted,
+                                      [n for n in range(202) if n % 10])
+                self.refuse([])
+                self.run_for(31)
+                self.assertCountEqual(self.accepted, range(202))
+                self.assert_in_order()
+
+    def test_other_keys_pass_a_message_that_times_out(self):
+        self.store_keyed(range(200))
+        self.refuse([0], TIMEOUT)
+        self.run_for(600)
+        self.assertCountEqual(self.accepted, [n for n in range(200) if n % 10])
+
+    def test_key_goes_on_after_a_dead_letter(self):
+        for numbers in range(0, 100, 10), range(100):
+            for failure, case in self.cases(REFUSED, BROKEN):
+                with case:
+                    self.store_keyed(numbers)
+                    self.refuse([20], failure)
+                    self.run_for(5 if failure is REFUSED else 500)
+                    self.assertEqual(self.dead(), [])
+                    self.run_for(30 if failure is REFUSED else 200)
+                    self.assertEqual(self.dead(), [20])
+                    self.assertEqual(len(self.accepted), len(numbers) - 1)
+                    self.assert_in_order()
+
+    def test_outage_makes_no_dead_letter_of_a_keyed_message(self):
+        for failure, case in self.cases(REFUSED, BROKEN, BUSY, TIMEOUT, DOWN):
+            with case:
+                self.store_keyed(range(100))
+                self.refuse(range(GOOD), failure)
+                self.run_for(1800, poll_s=5)
+                self.assertLess(len(self.calls), 500)
+                self.refuse([])
+                self.run_for(100)
+                self.assertCountEqual(self.accepted, range(100))
+                self.assert_in_order()
+
+    def test_order_holds_while_random_messages_fail_for_a_while(self):
+        for failure, case in self.cases(BROKEN, BUSY, TIMEOUT, DOWN):
+            with case:
+                ends = {each: self.now + random.uniform(0, 300)
+                        for each in random.sample(range(600), 40)}
+                self.judge = lambda numbers: any(
+                    self.now < ends.get(each, 0) for each in numbers
+                ) and failure
+                self.store_keyed(range(600), lambda n: f"gw{n % 10 // 5}")
+                self.run_for(500)
+                self.assertCountEqual(self.accepted, range(600))
+                self.assert_in_order()
 
 
 class Limits(Case):

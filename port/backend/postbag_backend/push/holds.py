@@ -10,6 +10,9 @@ everything. So its failures count towards a dead letter only if the endpoint
 accepts other messages. After some failures, a turn also *probes* with later
 messages of the gateway. If one is accepted, the head is postponed, so that the
 gateway can go on.
+
+A head that belongs to a lane is never postponed, because its successors must
+wait for it. The gateway's other messages *bypass* it instead.
 """
 import heapq
 import math
@@ -18,6 +21,7 @@ import time
 from dataclasses import dataclass
 
 from . import queue
+from .bypass import Bypass
 from .channel import (FIRST_WAIT_S, FREE_FAILURES, REPEATS, Channel, Streak,
                       backoff_s)
 from .client import Failure
@@ -34,6 +38,9 @@ OUTAGE_PROBE_EVERY = 8
 PROBES = 4  # in a row, each up to REACH_FACTOR times farther than the last
 REACH_FACTOR = 4
 POSTPONED_PER_PROBE = 32  # limits the harm if the endpoint fails right then
+# If no other message proves that the endpoint works, a head's own successor is
+# tried after this time. The first is for a verdict.
+SHORT_PATIENCE_S, LONG_PATIENCE_S = 15, 600
 NAMED = 5  # gateways in a warning
 
 
@@ -43,6 +50,9 @@ class Head:
     number: int
     reason: str
     accepted: int  # Channel.accepted at its first or last counted failure
+    bypass: Bypass
+    sacrifice_at: float  # from then on, it may die for its successor
+    due: float = 0  # of its next attempt
     counted: int = 0
     count_at: float = 0  # an earlier failure does not count
 
@@ -69,7 +79,7 @@ class Hold:
 
     def was_overtaken(self, entry: Entry) -> bool:
         """Whether an accepted probe allows this entry to be postponed."""
-        return self.credit > 0 and entry.number < self.last
+        return self.credit > 0 and entry.number < self.last and not entry.lane
 
 
 class Holds:
@@ -91,12 +101,19 @@ class Holds:
         last = max(each.number for each in entries
                    if each.message.gateway == gateway)
         hold = self.gateways[gateway] = Hold(
-            gateway, Head(first.number, failure.reason, accepted),
+            gateway, self._new_head(first, failure),
             first.number, last, Size(self._batch, len(entries)),
             streak=accepted, accepted=accepted)
         if failure.is_timeout and len(entries) > 1:
             hold.size.note_refused(len(entries))
         self._wait(hold, 0 if self._is_soon(failure) else backoff_s(1))
+
+    def _new_head(self, entry: Entry, failure: Failure) -> Head:
+        patience_s = (math.inf if failure.is_outage else SHORT_PATIENCE_S
+                      if failure.is_verdict else LONG_PATIENCE_S)
+        return Head(entry.number, failure.reason, self._channel.accepted,
+                    Bypass(self._channel, entry),
+                    time.monotonic() + patience_s)
 
     def describe(self) -> str | None:
         """Names the gateways that keep failing while others are accepted, the
@@ -200,12 +217,21 @@ class Holds:
         is_soon = self._is_soon(failure)
         wait_s = min(self._count(hold, entry, failure),
                      backoff_s(hold.failures))
-        if failure.is_outage:
+        head = hold.head
+        if (time.monotonic() > head.sacrifice_at and not self._channel.pause_s
+                and head.bypass.post_successor()):
+            self._channel.dead_letter(entry, failure.reason)
+            self._note_progress(hold)
+            return None
+        if head.bypass.lane and head.bypass.has_passed:
+            hold.probes = PROBES
+        elif failure.is_outage:
             hold.probes = int(hold.failures % OUTAGE_PROBE_EVERY == 0)
         else:
             hold.probes = PROBES * (hold.failures >= (
                 PROBE_SOON_AFTER if is_soon else SUSPECT_AFTER))
         self._wait(hold, 0 if is_soon and not hold.probes else wait_s)
+        head.due = hold.due
         # The probes directly follow a quick failure of the head. So an
         # endpoint that returns almost always does so during a wait, and gets
         # the oldest message first.
@@ -218,7 +244,7 @@ class Holds:
         the last. Returns the time until a further failure counts."""
         channel, head, now = self._channel, hold.head, time.monotonic()
         if (entry.number, failure.reason) != (head.number, head.reason):
-            hold.head = Head(entry.number, failure.reason, channel.accepted)
+            hold.head = self._new_head(entry, failure)
             return math.inf
         others_pass = channel.accepted > head.accepted and not channel.trouble
         if hold.failures < SUSPECT_AFTER or now < head.count_at or not (
@@ -229,14 +255,16 @@ class Holds:
             head.count_at = now + wait_s
             return wait_s if failure.is_verdict else math.inf
         channel.dead_letter(entry, failure.reason)
-        hold.streak = None
-        return math.inf
+        hold.streak, head.sacrifice_at = None, math.inf
+        return FIRST_WAIT_S
 
     def _probe(self, hold: Hold,
                failure: Failure | None = None) -> Failure | None:
         """Returns None if a probe is accepted, or else the last failure."""
         channel, transact = self._channel, self._channel.process.transact
         probes, hold.probes = hold.probes, 0
+        if hold.head.bypass.lane:
+            return self._bypass(hold, probes, failure)
         for _ in range(probes):
             distance = random.randint(hold.reach // REACH_FACTOR + 1,
                                       hold.reach)
@@ -248,10 +276,10 @@ class Holds:
             if not later:
                 hold.reach = 1
                 break
+            if later[0].lane:
+                return self._bypass(hold, probes, failure)
             if not (failure := channel.post(later, is_retry=True)):
-                self._note_progress(hold)
-                hold.last = max(hold.last, later[0].number)
-                hold.credit = POSTPONED_PER_PROBE
+                self._note_overtaken(hold, later[0])
                 return None
             hold.reach = 1 if is_last else REACH_FACTOR * max(
                 hold.reach, later[0].number - hold.start)
@@ -260,6 +288,34 @@ class Holds:
             if is_last or failure.is_outage or channel.pause_s:
                 break
         return failure
+
+    def _bypass(self, hold: Hold, probes: int,
+                failure: Failure | None) -> Failure | None:
+        """Probes without changing the order of a lane. If the head must stay,
+        each accepted probe is followed by another."""
+        head, channel = hold.head, self._channel
+        for _ in range(probes):
+            if not (entry := head.bypass.pick()):
+                break
+            if failure := head.bypass.post(entry):
+                if channel.pause_s:
+                    self._wait(hold, backoff_s(hold.failures))
+                if failure.is_outage or channel.pause_s:
+                    break
+            elif head.bypass.lane:
+                hold.probes = PROBES
+                self._wait(hold, 0)
+                return None
+            else:
+                self._note_overtaken(hold, entry)
+                return None
+        hold.due = max(hold.due, head.due)
+        return failure
+
+    def _note_overtaken(self, hold: Hold, probe: Entry) -> None:
+        self._note_progress(hold)
+        hold.last = max(hold.last, probe.number)
+        hold.credit = POSTPONED_PER_PROBE
 
     def _postpone(self, hold: Hold, entry: Entry, failure: Failure) -> None:
         entry.failures, entry.error = 1, failure.reason

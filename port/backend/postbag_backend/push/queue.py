@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ..db.database import Database, json_array
 from ..db.sqlite import Sqlite
 from ..model import Message
+from ..protocol import sequence
 from ..store import dead
 from . import syntax
 
@@ -59,6 +60,11 @@ class Entry:
     error: str | None  # for which it was postponed
     message: Message
     excess: str = ""  # the limit that it exceeds
+
+    @property
+    def lane(self) -> sequence.Lane | None:
+        """None unless it must stay in order with others."""
+        return sequence.lane(self.message)
 
 
 def _trigger(db: Database) -> list[bool]:
