@@ -51,9 +51,8 @@ static void put_number(char *last, unsigned n)
 
 void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
 {
-    static const int64_t latest = 253402300799999;   /* the end of year 9999 */
-    static const int64_t earliest = -62135596800000; /* the start of year 1 */
-    int64_t ms = greater(lesser(wall_ms, latest), earliest);
+    int64_t ms =
+        greater(lesser(wall_ms, RFC3339_LATEST_MS), RFC3339_EARLIEST_MS);
     int64_t s;
     int64_t days;
     unsigned clock;
@@ -161,16 +160,70 @@ static int64_t days_of(int year, int month, int day)
            (153 * ((month + 9) % 12) + 2) / 5 + day - 1 - 719468 - 146097;
 }
 
+/* Reads a week and a weekday, as in "01-6".  A week belongs to the year of its
+ * Thursday. */
+static int take_week_date(const char **at, int year, int64_t *days_out)
+{
+    int64_t fourth = days_of(year, 1, 4); /* is always in week 1 */
+    int64_t since_monday = fourth + 3 - 7 * floor_divide(fourth + 3, 7);
+    int week = 0;
+
+    if (!take_field(at, "", &week))
+        return 0;
+    (void)skip(at, "-");
+    int64_t monday = fourth - since_monday + INT64_C(7) * (week - 1);
+
+    *days_out = monday + **at - '1';
+    return skip(at, "1234567") && week >= 1 &&
+           monday + 3 < days_of(year + 1, 1, 1);
+}
+
+/* Reads a calendar date, an ordinal date or a week date, as days since 1970. */
+static int take_date(const char **at, int64_t *days_out)
+{
+    int century = 0;
+    int year = 0;
+    int month = 0;
+    int day = 0;
+
+    if (!take_field(at, "", &century) || !take_field(at, "", &year))
+        return 0;
+    year += century * 100;
+    (void)skip(at, "-");
+    if (skip(at, "Ww"))
+        return take_week_date(at, year, days_out);
+    if (starts_like(*at, "000") && !starts_like(*at, "0000")) {
+        day = two_digits(*at) * 10 + (*at)[2] - '0';
+        *at += 3;
+        *days_out = days_of(year, 1, day);
+        return day >= 1 && *days_out < days_of(year + 1, 1, 1);
+    }
+    if (!take_field(at, "", &month) || !take_field(at, "-", &day) ||
+        !is_day(year, month, day))
+        return 0;
+    *days_out = days_of(year, month, day);
+    return 1;
+}
+
+/* Reads the digits of a decimal fraction of a unit, and returns it in ms. */
+static int64_t take_fraction(const char **at, int64_t unit_ms)
+{
+    enum { BILLION = 1000000000 };
+    int64_t billionths = 0;
+
+    for (int64_t place = BILLION / 10; starts_like(*at, "0"); place /= 10)
+        billionths += place * (*(*at)++ - '0');
+    return billionths * unit_ms / BILLION;
+}
+
 /* Reads a time zone as minutes east of UTC.  Returns 1 if `text` is empty, or is a
  * valid zone with nothing after it. */
 static int read_zone(const char *text, int *minutes_out)
 {
     int hours = 0;
     int minutes = 0;
-    int sign;
+    int sign = *text == '-' ? -1 : 1;
 
-    (void)skip(&text, " ");
-    sign = *text == '-' ? -1 : 1;
     if (!skip(&text, "+-"))
         (void)skip(&text, "Zz");
     else if (take_field(&text, "", &hours))
@@ -181,29 +234,60 @@ static int read_zone(const char *text, int *minutes_out)
     return *text == '\0' && hours < 24 && minutes < 60;
 }
 
+/* A time as it was written, which may be ambiguous or impossible. */
+struct written {
+    int64_t days, clock_ms, wall_ms;
+    int hour, has_minute, has_empty_fraction, has_zone;
+};
+
+static int read_written(const char *text, struct written *out)
+{
+    enum { MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
+    int64_t last_unit_ms = HOUR_MS;
+    int minute = 0;
+    int second = 0;
+    int zone = 0;
+
+    *out = (struct written){0};
+    if (text == NULL || !take_date(&text, &out->days) || !skip(&text, "Tt ") ||
+        !take_field(&text, "", &out->hour))
+        return 0;
+    out->has_minute = take_field(&text, ":", &minute);
+    if (out->has_minute)
+        last_unit_ms = take_field(&text, ":", &second) ? 1000 : MINUTE_MS;
+    out->clock_ms = ((out->hour * INT64_C(60) + minute) * 60 + second) * 1000;
+    if (skip(&text, ".,")) {
+        out->has_empty_fraction = !starts_like(text, "0");
+        out->clock_ms += take_fraction(&text, last_unit_ms);
+    }
+    (void)skip(&text, " ");
+    out->has_zone = *text != '\0';
+    if (!read_zone(text, &zone) || out->hour > 24 || minute > 59 || second > 60)
+        return 0;
+    out->wall_ms =
+        out->days * DAY_S * 1000 + out->clock_ms - (int64_t)zone * MINUTE_MS;
+    return 1;
+}
+
 int postbag__iso8601_read(const char *text, int64_t *wall_ms_out)
 {
-    enum { CENTURY, YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, FIELDS };
-    int n[FIELDS] = {0};
-    int ms = 0;
-    int zone = 0;
-    int year;
-    int64_t minutes;
+    struct written w;
 
-    if (text == NULL || !take_field(&text, "", &n[CENTURY]) ||
-        !take_field(&text, "", &n[YEAR]) ||
-        !take_field(&text, "-", &n[MONTH]) ||
-        !take_field(&text, "-", &n[DAY]) || !skip(&text, "Tt ") ||
-        !take_field(&text, "", &n[HOUR]) || !take_field(&text, ":", &n[MINUTE]))
+    if (!read_written(text, &w) || !w.has_minute)
         return 0;
-    if (take_field(&text, ":", &n[SECOND]) && skip(&text, ".,"))
-        for (int unit = 100; starts_like(text, "0"); unit /= 10)
-            ms += unit * (*text++ - '0');
-    year = n[CENTURY] * 100 + n[YEAR];
-    if (!read_zone(text, &zone) || !is_day(year, n[MONTH], n[DAY]) ||
-        n[HOUR] > 24 || n[MINUTE] > 59 || n[SECOND] > 60)
+    *wall_ms_out = w.wall_ms;
+    return 1;
+}
+
+int postbag__iso8601_read_zoned(const char *text, int64_t *wall_ms_out)
+{
+    struct written w;
+
+    if (!read_written(text, &w) || !w.has_zone || w.has_empty_fraction ||
+        (w.hour == 24 && w.clock_ms != INT64_C(1000) * DAY_S) ||
+        w.days < days_of(1, 1, 1) || w.wall_ms < RFC3339_EARLIEST_MS ||
+        w.wall_ms > RFC3339_LATEST_MS)
         return 0;
-    minutes = (days_of(year, n[MONTH], n[DAY]) * 24 + n[HOUR]) * 60 + n[MINUTE];
-    *wall_ms_out = ((minutes - zone) * 60 + n[SECOND]) * 1000 + ms;
+    *wall_ms_out = w.wall_ms;
     return 1;
 }

@@ -6,6 +6,9 @@
 #include <stdint.h>
 
 enum { RFC3339_SIZE = 25 };
+/* The start of the year 1, and the end of the year 9999. */
+#define RFC3339_EARLIEST_MS INT64_C(-62135596800000)
+#define RFC3339_LATEST_MS INT64_C(253402300799999)
 
 /* Formats a time, for example as "2026-11-29T21:46:30.125Z". */
 void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE]);
@@ -18,5 +21,8 @@ int postbag__rfc3339_is_valid(const char *text);
  * without a zone is UTC.  Returns 1, or 0 if the text is NULL or not such a
  * time. */
 int postbag__iso8601_read(const char *text, int64_t *wall_ms_out);
+/* Reads only a time that is unambiguous and possible, so it needs a zone.  The back end's
+ * iso8601.py must accept the same forms. */
+int postbag__iso8601_read_zoned(const char *text, int64_t *wall_ms_out);
 
 #endif

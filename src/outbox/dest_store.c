@@ -112,7 +112,8 @@ static int delete_rows(struct db *db, const char *name)
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
             "DELETE FROM outbox_meta"
-            " WHERE key IN ('" META_LOSSES "' || ?1, '" META_SOURCES "' || ?1)",
+            " WHERE key IN ('" META_LOSSES "' || ?1, '" META_SOURCES "' || ?1,"
+            " '" META_FREE_TIME "' || ?1)",
             SQL_TEXT(name));
     if (err == POSTBAG_OK)
         err = postbag__sources_pin(db);

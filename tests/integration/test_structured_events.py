@@ -112,12 +112,15 @@ class Events(rig.Case):
                 self.assert_attributes({"time": time}, {})["time"], time)
         for time in ("yesterday", 1700000000, "2026-01-01 00:00:00",
                      "2026-01-01T00:00:00", "2026-02-29T00:00:00Z",
-                     "2026-13-01T00:00:00Z", "2026-01-01T24:00:00Z",
-                     "2026-01-01T00:00:00.Z", "2026-01-01T00:00:00+01"):
+                     "2026-13-01T00:00:00Z", "2026-01-01T00:00:00.Z"):
+            self.assertNotIn("time", self.assert_attributes(
+                {"time": time, "expirytime": time},
+                {"xtime": time, "xexpirytime": time, "timequality": "unset"}))
+        for time in "2026-01-01T24:00:00Z", "2026-01-02T01:00:00+01":
             event = self.assert_attributes(
                 {"time": time, "expirytime": time},
                 {"xtime": time, "xexpirytime": time})
-            self.assertRegex(event["time"], r"\A[-\d]{10}T[:.\d]{12}Z\Z")
+            self.assertEqual(event["time"], "2026-01-02T00:00:00.000Z")
 
     def test_json5_headers_become_valid_json(self):
         self.start()

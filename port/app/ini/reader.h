@@ -22,6 +22,8 @@ struct ini_reader {
     int is_location;
     /* If is_location is set, also read client_id. */
     int needs_name;
+    /* If is_location is set, also read envelope and raw_topics. */
+    int needs_envelope;
     /* These validate the keys `topic` and `exclude` of a [forward] section, and
      * return an error text or NULL.  They are required unless is_firmware or
      * is_location is set. */

@@ -4,7 +4,6 @@ import time
 from bisect import bisect_left
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from datetime import datetime
 
 from .model import Message
 
@@ -31,10 +30,7 @@ class Counters:
         now = self.last_commit = time.time()
         for message in applied:
             self.messages += 1
-            try:
-                put = datetime.fromisoformat(message.attributes["time"])
-            except (KeyError, ValueError):
-                continue
-            if put.tzinfo and (delay := now - put.timestamp()) >= 0:
+            put = message.time
+            if put and (delay := now - put.timestamp()) >= 0:
                 self.delay_sum_s += delay
                 self.delays[bisect_left(DELAY_BOUNDS_S, delay)] += 1

@@ -74,10 +74,11 @@ def _check_texts(**texts: object) -> None:
 def _time_ms(message: Message, now_ms: int) -> int:
     """A time in the future is refused. Replacing it with the present time
     would give the message's next delivery a later deadline."""
-    if message.time_quality not in (None, "", "server"):
+    if (time := message.time) is None:
+        reason = ("the message has no valid time; the gateway's clock may be"
+                  " unset, or the header time may have a wrong form")
+    elif message.time_quality not in (None, "", "server"):
         reason = f"the gateway's clock was {message.time_quality:.20}"
-    elif (time := message.time) is None:
-        reason = "the message has no valid time"
     elif (time_ms := (time - EPOCH) // timedelta(milliseconds=1)
           ) > now_ms + MOST_AHEAD_MS:
         reason = "the message's time is in the future"

@@ -12,7 +12,10 @@
 #include "cmd/cmd.h"
 #include "common/progress.h"
 #include "common/when.h"
+#include "config/config_read.h"
+#include "db/db_json5.h"
 #include "ini/text_file.h"
+#include "outbox/own_time.h"
 #include "postbag/transport.h"
 
 /* MOST_BYTES is the highest possible max_payload, plus one byte to detect
@@ -327,6 +330,29 @@ static int put_lines(
 
 /* ---- the command ------------------------------------------------------- */
 
+/* Refuse a header `time` that the back end could not read.  The envelope is known
+ * from --config, or from the last relay of each destination. */
+static int check_time(struct postbag_admin *a, const char *config,
+    const struct postbag_message *m)
+{
+    static struct config c; /* too large for the stack */
+    int64_t wall_ms = 0;
+
+    /* The put reports headers that cannot be read. */
+    if (postbag__json5_register(&a->db) != POSTBAG_OK ||
+        postbag__own_time_read(&a->db, m->headers, &wall_ms) != OWN_TIME_BAD ||
+        postbag__own_time_is_stored_as_free(&a->db, m->dest, m->topic) != 0)
+        return CLI_OK;
+    if (config != NULL && config_read_envelope(&c, config) == CLI_OK &&
+        postbag__own_time_is_free(postbag__own_time_free_topics(
+                                      c.engine.envelope, c.engine.raw_topics),
+            m->topic))
+        return CLI_OK;
+    return cli_error(CLI_ERROR,
+        "not queued: the header time must have " OWN_TIME_FORM
+        "; if the envelope is raw or minimal, give --config in place of DB");
+}
+
 int cli_put(const struct args *args)
 {
     struct postbag_id id;
@@ -356,6 +382,8 @@ int cli_put(const struct args *args)
         code = open_source(&source, args);
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);
+    if (code == CLI_OK && m.headers != NULL)
+        code = check_time(a, args->config, &m);
     if (code == CLI_OK && source.from != NULL && !args->lines)
         code = read_payload(a, &source, &m);
     if (code == CLI_OK)

@@ -29,6 +29,14 @@ int config_read_location(struct config *out, const char *path, int needs_name)
     return cli_exit_code(ini_read(out, path, &reader));
 }
 
+int config_read_envelope(struct config *out, const char *path)
+{
+    const struct ini_reader reader = {
+        .log = print_line, .is_location = 1, .needs_envelope = 1};
+
+    return cli_exit_code(ini_read(out, path, &reader));
+}
+
 int config_of_args(struct config *out, const struct args *args)
 {
     const char *db = args->words[0];

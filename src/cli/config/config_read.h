@@ -11,6 +11,8 @@ int config_read(struct config *out, const char *path);
 /* Like config_read, but read only `db` and the options that say how to open and
  * watch the database.  If needs_name is set, also read client_id. */
 int config_read_location(struct config *out, const char *path, int needs_name);
+/* Like config_read_location, but also read envelope and raw_topics. */
+int config_read_envelope(struct config *out, const char *path);
 
 /* Build the relay's configuration from --config, or from DB and --uri.  Returns
  * an exit code. */

@@ -30,6 +30,8 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
         arrivals = [arrival for arrival in arrivals
                     if "sequence" in arrival.message.attributes]
     for arrival in arrivals:
+        if quality := arrival.message.time_quality:  # for readers of the table
+            arrival.message.attributes["timequality"] = quality
         if subtopic == topics.replies and remote.is_reply(arrival.message):
             arrival.answers_request = True
         elif subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from urllib.parse import quote
 
+from ..iso8601 import RFC_3339
 from ..model import Message
 from ..protocol.structured import JSON_TYPE
 from . import syntax
@@ -52,8 +53,12 @@ def encode(message: Message, received_ms: int) -> bytes:
         "gateway": message.gateway, "topic": message.topic,
         "receivedtime": received.isoformat(timespec="milliseconds")
         .replace("+00:00", "Z")}
-    if message.time:
-        event["time"] = given.pop("time").upper()
+    if time := message.time:
+        text = given.pop("time").upper()
+        event["time"] = (text if RFC_3339.fullmatch(text)
+                         else time.isoformat().replace("+00:00", "Z"))
+    if quality := message.time_quality:
+        given["timequality"] = quality
     if given.get("subject"):
         event["subject"] = given.pop("subject")
     if _is_valid(URI, given.get("dataschema", "")):
