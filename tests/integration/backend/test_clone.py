@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-# ctest: Sqlite Postgresql
-# ctest: Sqlite NAME=backend_clone_paho2 VIA=with_paho2.py
+# ctest: Messages Starts Postgresql
+# ctest: Messages NAME=backend_clone_paho2 VIA=with_paho2.py
 """A worker on a copy of the database yields to the original's worker, and
 takes over by itself if there is none."""
 import contextlib
@@ -36,9 +36,8 @@ class Case(workers.Case):
     def start_on(self, place, *words, **options):
         return self.worker(*words, url=place, shared=False, **options)
 
-    def clone(self, *words, settings=(), **options):
-        return self.start_on(self.copy, *words, until=YIELDING,
-                             program=tuned(PATIENT, *settings), **options)
+    def clone(self):
+        return self.start_on(self.copy, until=YIELDING, program=tuned(PATIENT))
 
     def read(self, place, sql):
         with contextlib.closing(open_database(place, False)) as db, \
@@ -61,7 +60,7 @@ class Case(workers.Case):
         self.make_copy()
 
 
-class Sqlite(Case):
+class OnSqlite(Case):
     def setUp(self):
         super().setUp()
         self.url, self.copy = "live.db", "copy.db"
@@ -71,6 +70,8 @@ class Sqlite(Case):
             db.execute("VACUUM INTO ?", [self.copy])
         Path(f"{self.copy}-seal").touch()
 
+
+class Messages(OnSqlite):
     def test_clone_takes_nothing_and_takes_over_after_the_original(self):
         """The broker has unacknowledged messages for each trial."""
         self.back_up()
@@ -80,7 +81,8 @@ class Sqlite(Case):
         before = self.mosquitto.err().count(CONNECTED)
         clone = self.start_on(
             self.copy, f"--listen={port}", until="",
-            program=tuned("trial.TRIAL_S = 6", "trial.FIRST_PAUSE_S = 1"))
+            program=tuned("trial.TRIAL_S = 6", "trial.FIRST_PAUSE_S = 2",
+                          "trial.LONGEST_PAUSE_S = 8"))
         self.mosquitto.wait_err(CONNECTED, before + 1)
         live.resume()
         clone.wait_err(YIELDING, 2)
@@ -95,26 +97,6 @@ class Sqlite(Case):
         self.feed("z")
         rig.wait_for(lambda: b"z" in self.stored(self.copy),
                      "the copy has the message", interval=0.05)
-
-    def test_clone_yields_again_after_a_stop_and_after_recover(self):
-        """The original must not back off from these interruptions."""
-        self.back_up()
-        self.start_on(self.url, program=tuned("loop.RETRY_GROWTH = 100"))
-        for count in range(1, 4):
-            self.assertEqual(self.clone().end(), 0)
-            self.feed("x")
-            self.wait_stored(self.url, "x" * count)
-            if count == 2:
-                self.call("recover", "--timeout=0.001", "--db", self.copy,
-                          code=6)
-
-    def test_each_consumer_has_its_own_trial(self):
-        other = "--consumer=other", "--handler=app:store"
-        self.start_on(self.url, *other).end()
-        self.back_up()
-        self.start_on(self.url)
-        self.start_on(self.copy, *other, program=tuned("trial.TRIAL_S = 0"))
-        self.clone()
 
     def test_clone_yields_over_tls_with_mqtt_3_and_a_full_socket(self):
         """The end of the connection is stuck behind the unread messages."""
@@ -149,6 +131,28 @@ class Sqlite(Case):
         self.wait_stored(self.copy, "abcd")
         worker.wait_err("subscribed")
         self.assertNotIn(YIELDING, worker.err())
+
+
+class Starts(OnSqlite):
+    def test_clone_yields_again_after_a_stop_and_after_recover(self):
+        """The original must not back off from these interruptions."""
+        self.back_up()
+        self.start_on(self.url, program=tuned("loop.RETRY_GROWTH = 100"))
+        for count in range(1, 4):
+            self.assertEqual(self.clone().end(), 0)
+            self.feed("x")
+            self.wait_stored(self.url, "x" * count)
+            if count == 2:
+                self.call("recover", "--timeout=0.001", "--db", self.copy,
+                          code=6)
+
+    def test_each_consumer_has_its_own_trial(self):
+        other = "--consumer=other", "--handler=app:store"
+        self.start_on(self.url, *other).end()
+        self.back_up()
+        self.start_on(self.url)
+        self.start_on(self.copy, *other, program=tuned("trial.TRIAL_S = 0"))
+        self.clone()
 
     def test_signal_ends_a_trial_and_only_a_break_causes_one(self):
         endless = tuned("trial.TRIAL_S = 600")
