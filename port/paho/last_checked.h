@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* The newest Paho that the workarounds were checked with.  `postbag doctor` includes
- * this header too.  workarounds/failed_write.c says how to check a further one. */
+ * this header too.  To check a further one, run paho_builds in
+ * tests/contract/transport. */
 #ifndef POSTBAG_PAHO_LAST_CHECKED_H
 #define POSTBAG_PAHO_LAST_CHECKED_H
 
 #include <string.h>
 
-#define LAST_CHECKED "1.3.16"
+#define LAST_CHECKED "1.3.17"
 
 /* A version with a suffix is a vendor's, which we have not checked. */
 static inline unsigned postbag__paho_is_checked(const char *version)

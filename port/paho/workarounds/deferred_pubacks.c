@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Holds PUBACKs back, so that several incoming messages can share one commit.  A
- * message must be on disk before its PUBACK is sent.  Paho 1.3.12 to 1.3.16 writes
+ * message must be on disk before its PUBACK is sent.  Paho 1.3.12 to 1.3.17 writes
  * each PUBACK as soon as the message callback returns, so each message would need
  * its own fsync.
  *

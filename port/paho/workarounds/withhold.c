@@ -3,7 +3,7 @@
  * Suppresses the PUBACK for an incoming command that could not be stored, without
  * ending the connection.
  *
- * Paho 1.3.12 to 1.3.16 writes the PUBACK as soon as the message callback returns.
+ * Paho 1.3.12 to 1.3.17 writes the PUBACK as soon as the message callback returns.
  * Shutting the socket down would stop the PUBACK.  But the broker repeats the
  * command right after each reconnect, so we would shut down each new connection
  * too.  An outgoing message on such a connection would never get through.

@@ -175,6 +175,7 @@ CASE(test_tls_and_the_tunnel_need_no_store)
 CASE(test_lack_of_memory_after_queueing_ends_the_connection)
 {
     struct rig *rig = rig_again(state, "hold=1");
+    mock_version = "1.3.14";
     rig_up(rig);
     mock_send_result = PAHO_MEMORY_ERROR;
     assert_int_equal(rig_send(rig, "x", 0), POSTBAG_OK);
@@ -211,14 +212,14 @@ static unsigned warnings_of_open(struct rig *rig, const char *uri)
     return warnings;
 }
 
-CASE(test_only_a_checked_version_gets_the_store_and_others_get_a_warning)
+CASE(test_faulty_version_gets_the_store_if_checked_and_otherwise_a_warning)
 {
     static const struct {
         const char *version;
         unsigned has_store, warnings;
     } rows[] = {{"1.3.9", 0, 0}, {"1.3.10", 0, 0}, {"1.3.11", 1, 0},
-        {"1.3.13-vendor", 0, 1}, {"1.3.16", 1, 0}, {"1.3.17", 0, 1},
-        {"1.4.0", 0, 1}, {"unknown", 0, 1}};
+        {"1.3.13-vendor", 0, 1}, {"1.3.16", 1, 0}, {"1.3.17", 0, 0},
+        {"1.4.0", 0, 0}, {"unknown", 0, 1}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct rig *rig = rig_again(state, NULL);
         mock_version = rows[i].version;
@@ -232,7 +233,7 @@ CASE(test_only_a_checked_version_gets_the_store_and_others_get_a_warning)
 
 CASE(test_unchecked_version_gets_no_warning_if_another_guard_applies)
 {
-    mock_version = "1.3.17";
+    mock_version = "1.3.13-vendor";
 #ifdef POSTBAG_WITH_TLS
     assert_int_equal(warnings_of_open(*state, "ssl://127.0.0.1:9"), 0);
     assert_int_equal(warnings_of_open(*state, "ws://127.0.0.1:9"), 0);
