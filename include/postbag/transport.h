@@ -347,6 +347,20 @@ struct postbag_transport_ops {
         a flood of live values from delaying alarms. */
     int (*send_qos0)(
         struct postbag_transport *t, const struct postbag_frame *f);
+    /** Like update_subscriptions, but give list[i] the Subscription Identifier
+        ids[i], unless that is 0 or the broker supports none.  Called instead of
+        that operation if consumers' filters overlap, for MQTT 5 only.  Without
+        this operation and the next, a command that has no id and matches two
+        such filters may run twice. */
+    int (*update_with_ids)(struct postbag_transport *t,
+        struct postbag_subscription *list, const uint32_t *ids, size_t count);
+    /** Return the lowest Subscription Identifier of the message that is being
+        reported, or 0.  Called only during the event `arrived`. */
+    uint32_t (*arrived_subscription)(struct postbag_transport *t);
+    /** Return a flaw of the server's certificate that did not prevent this
+        connection, as static text, or NULL.  Called after the event `up`.  The
+        engine logs it, and `postbag doctor` shows it. */
+    const char *(*certificate_warning)(struct postbag_transport *t);
 };
 
 /** The first member of every implementation's own struct. */

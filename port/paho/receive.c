@@ -164,6 +164,11 @@ unsigned postbag__paho_arrived_qos(struct postbag_transport *base)
     return postbag__paho_of(base)->arrived_qos;
 }
 
+uint32_t postbag__paho_arrived_subscription(struct postbag_transport *base)
+{
+    return postbag__paho_of(base)->arrived_filter_id;
+}
+
 int postbag__paho_on_message(
     void *ctx, char *topic, int topic_len, MQTTAsync_message *m)
 {

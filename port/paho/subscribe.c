@@ -176,6 +176,15 @@ static void begin_round(struct paho *t)
     pthread_mutex_unlock(&t->lock);
 }
 
+/* The result borrows `property`. */
+static MQTTProperties with_id(MQTTProperty *property, uint32_t id)
+{
+    property->identifier = MQTTPROPERTY_CODE_SUBSCRIPTION_IDENTIFIER;
+    property->value.integer4 = id;
+    return (MQTTProperties){
+        .count = 1, .max_count = 1, .length = 4, .array = property};
+}
+
 static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
 {
     (void)d;
@@ -199,12 +208,11 @@ static int subscribe_twice(struct paho *t, const char *filter, int qos,
     MQTTAsync_responseOptions *second)
 {
     MQTTAsync_responseOptions first = MQTTAsync_responseOptions_initializer;
-    MQTTProperty id = {.identifier = MQTTPROPERTY_CODE_SUBSCRIPTION_IDENTIFIER};
-    id.value.integer4 = t->round * IDS_PER_ROUND + even_id(filter) - 1;
+    MQTTProperty id = {0};
     first.context = t;
     first.onSuccess5 = on_first_granted;
     first.properties =
-        (MQTTProperties){.count = 1, .max_count = 1, .length = 4, .array = &id};
+        with_id(&id, t->round * IDS_PER_ROUND + even_id(filter) - 1);
     first.subscribeOptions = second->subscribeOptions;
     first.subscribeOptions.retainHandling = SEND_RETAINED;
     int rc = MQTTAsync_subscribe(t->handle, filter, qos, &first);
@@ -219,9 +227,10 @@ static int subscribe_twice(struct paho *t, const char *filter, int qos,
 /* Sends a SUBSCRIBE or UNSUBSCRIBE.  Each filter gets its own packet, to avoid two
  * bugs that Paho has with several filters in one packet: it reports a refusal as
  * success, and it leaks the subscribe options if the connection dies. */
-static int send_request(
-    struct paho *t, const char *filter, struct postbag_subscription *request)
+static int send_request(struct paho *t, const char *filter,
+    struct postbag_subscription *request, uint32_t id)
 {
+    MQTTProperty property = {0};
     MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
     unsigned is_two_way = request->is_bridge == POSTBAG_TWO_WAY;
     r.context = request;
@@ -235,6 +244,8 @@ static int send_request(
          * error. */
         r.subscribeOptions.noLocal =
             is_two_way && strncmp(filter, "$share/", strlen("$share/")) != 0;
+        if (id != 0 && t->has_filter_ids)
+            r.properties = with_id(&property, id);
     } else {
         r.onSuccess = on_granted;
         r.onFailure = on_refused;
@@ -262,12 +273,12 @@ int postbag__paho_subscribe(
     int err = expect_answers(t, count);
     t->plain.transport_data = t;
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = send_request(t, filters[i], &t->plain);
+        err = send_request(t, filters[i], &t->plain, 0);
     return err;
 }
 
-int postbag__paho_update_subscriptions(struct postbag_transport *base,
-    struct postbag_subscription *list, size_t count)
+int postbag__paho_update_with_ids(struct postbag_transport *base,
+    struct postbag_subscription *list, const uint32_t *ids, size_t count)
 {
     struct paho *t = postbag__paho_of(base);
     int err = expect_answers(t, count);
@@ -279,7 +290,14 @@ int postbag__paho_update_subscriptions(struct postbag_transport *base,
     }
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
         list[i].transport_data = t;
-        err = send_request(t, list[i].filter, &list[i]);
+        err =
+            send_request(t, list[i].filter, &list[i], ids != NULL ? ids[i] : 0);
     }
     return err;
+}
+
+int postbag__paho_update_subscriptions(struct postbag_transport *base,
+    struct postbag_subscription *list, size_t count)
+{
+    return postbag__paho_update_with_ids(base, list, NULL, count);
 }

@@ -16,6 +16,7 @@
 #include "engine/redelivery.h"
 #include "engine/state_file.h"
 #include "inbox/actions/actions.h"
+#include "inbox/overlap.h"
 #include "inbox/polling.h"
 #include "inbox/qos0_queue.h"
 #include "inbox/replies/reply_queue.h"
@@ -63,6 +64,7 @@ struct inbound {
     struct inbox_run run;
     struct polling polling;
     struct redelivery redelivery;
+    struct overlap_copies copies;
     struct qos0_queue qos0;
     struct reply_queue replies;
     struct two_answers two_answers;

@@ -99,9 +99,6 @@ int postbag__consumer_yields(
  * filter, or a wider one if the broker requires it. */
 const char *postbag__consumers_subscription(
     const struct consumers *c, size_t n);
-/* Returns an array of c->count filters for a transport's subscribe, or NULL if
- * out of memory.  The caller frees the array, but the strings are borrowed. */
-const char **postbag__consumers_filters(const struct consumers *c);
 /* Leaves c->actions to the caller. */
 void postbag__consumers_free(struct consumers *c);
 

@@ -11,6 +11,7 @@
 #include "base/utf8.h"
 #include "db/query.h"
 #include "inbox/consumer_store.h"
+#include "inbox/overlap.h"
 #include "schema/meta_keys.h"
 
 enum { SAVE_AGAIN_US = 1000 * 1000, REDELIVERY_US = 60 * 1000 * 1000 };
@@ -99,10 +100,10 @@ static int make_list(const struct session *s, struct arena *out)
 {
     (void)postbag__arena_add(out, "", 0);
     for (size_t i = 0; i < s->filters.count; i++) {
-        const char *text = s->filters.list[i].text;
+        const struct session_filter *f = &s->filters.list[i];
 
-        if (s->filters.list[i].is_stale != GUESSED)
-            postbag__arena_append(out, text, strlen(text) + 1);
+        if (f->is_stale != GUESSED && (!f->is_covered || f->is_held))
+            postbag__arena_append(out, f->text, strlen(f->text) + 1);
     }
     return out->err;
 }
@@ -134,15 +135,32 @@ static void save(struct session *s, int64_t now_us)
 
 /* ---- SUBSCRIBE requests ---- */
 
+/* Chooses the filters to subscribe to.  They are saved before any request is sent, so
+ * that a crash cannot leave a subscription that the database does not list. */
+static void plan(struct session *s, int64_t now_us)
+{
+    const struct link *l = s->link;
+
+    postbag__overlap_plan(&s->filters,
+        l->info.mqtt_version >= 5 &&
+            POSTBAG__TRANSPORT_HAS(l->transport->ops, update_with_ids));
+    save(s, now_us);
+}
+
 /* Subscribes to all filters at once, for a transport without
  * update_subscriptions.  If the broker refuses one filter, the whole request
  * fails. */
 static void subscribe_plainly(struct session *s, int64_t now_us)
 {
-    const char **filters = postbag__consumers_filters(s->consumers);
+    const char **filters =
+        postbag__alloc((s->filters.count + 1) * sizeof(*filters));
+    size_t count = 0;
 
+    for (size_t i = 0; filters != NULL && i < s->filters.count; i++)
+        if (filter_is_needed(&s->filters.list[i]))
+            filters[count++] = s->filters.list[i].text;
     if (filters != NULL)
-        postbag__link_subscribe(s->link, now_us, filters, s->consumers->count);
+        postbag__link_subscribe(s->link, now_us, filters, count);
     else
         postbag__link_fail(s->link, now_us, "no memory to subscribe");
     postbag__free(filters);
@@ -153,6 +171,10 @@ static void subscribe_plainly(struct session *s, int64_t now_us)
 static void take_unsuback(
     struct session *s, struct session_filter *f, int reason)
 {
+    if (reason < FILTER_FIRST_ERROR && f->is_covered) {
+        f->is_held = 0;
+        return;
+    }
     if (reason < FILTER_FIRST_ERROR) {
         log_filter(s, POSTBAG_LOG_NOTICE, f,
             "unsubscribed, since no consumer wants it", "");
@@ -204,7 +226,7 @@ static void count_problems(struct session *s, int64_t now_us)
         if (filter_is_refused(f))
             postbag__link_note_suback(s->link, f->reason, now_us);
         else
-            qos0 += f->reason == 0;
+            qos0 += f->reason == 0 && !f->is_covered;
     }
     s->meter->filters_qos0.count = qos0;
     s->meter->filters_refused.count = postbag__filters_plan_retry(
@@ -216,8 +238,8 @@ static void take_answer(void *arg, struct session_filter *f, int reason)
     if (reason == POSTBAG_UNANSWERED)
         log_filter(arg, POSTBAG_LOG_ERROR, f,
             "going on without it: the broker repeatedly did not answer our ",
-            f->is_stale ? "UNSUBSCRIBE" : "SUBSCRIBE");
-    else if (f->is_stale)
+            filter_is_needed(f) ? "SUBSCRIBE" : "UNSUBSCRIBE");
+    else if (!filter_is_needed(f))
         take_unsuback(arg, f, reason);
     else
         take_suback(arg, f, reason);
@@ -229,8 +251,8 @@ static void take_answers(struct session *s, int64_t now_us)
 {
     s->filters.is_refusing = s->refused_generation != 0;
     postbag__filters_take_answers(&s->filters, take_answer, s);
+    plan(s, now_us);
     count_problems(s, now_us);
-    save(s, now_us);
 }
 
 /* ---- a new connection ---- */
@@ -292,7 +314,12 @@ static int gather_filters(struct session *s)
         postbag__log(s->link->log, POSTBAG_LOG_WARNING, err,
             "inbound link: cannot read the filters of earlier runs: %s",
             postbag_error_text(err));
-    return s->stored.bytes == NULL ? add_filter_of_setup(s) : POSTBAG_OK;
+    if (s->stored.bytes != NULL)
+        return POSTBAG_OK;
+    /* Without a list, the session may have any of our filters. */
+    for (size_t i = 0; i < s->filters.count; i++)
+        s->filters.list[i].is_held = 1;
+    return add_filter_of_setup(s);
 }
 
 static void begin_connection(struct session *s, int64_t now_us)
@@ -316,10 +343,10 @@ static void begin_connection(struct session *s, int64_t now_us)
                 " one anyway, commands that were sent while we were away are"
                 " lost");
         postbag__filters_forget_stale(&s->filters);
+        for (size_t i = 0; i < s->filters.count; i++)
+            s->filters.list[i].is_held = 0;
     }
-    /* Save before subscribing, so that a crash cannot leave a subscription that
-       the database does not list. */
-    save(s, now_us);
+    plan(s, now_us);
     if (!POSTBAG__TRANSPORT_HAS(l->transport->ops, update_subscriptions)) {
         subscribe_plainly(s, now_us);
         return;
@@ -359,6 +386,7 @@ void postbag__session_step(
 {
     const struct link *l = s->link;
     int is_up = l->state == LINK_UP;
+    int has_answers = s->filters.pending > 0 && (!is_up || l->suback_us == 0);
     unsigned refused = s->refused_generation;
 
     if (now_us >= refusal_ends_us(s, refused))
@@ -371,10 +399,12 @@ void postbag__session_step(
             postbag__consumers_save(s->lease, s->consumers) == POSTBAG_OK
                 ? INT64_MAX
                 : now_us + SAVE_AGAIN_US;
-    if (s->filters.pending > 0 && (!is_up || l->suback_us == 0))
+    if (has_answers)
         take_answers(s, now_us);
     if (change == LINK_CAME_UP)
         begin_connection(s, now_us);
+    else if (is_up && has_answers)
+        postbag__filters_request_changes(&s->filters, now_us);
     else if (is_up && l->suback_us == 0 && s->filters.retry_us != 0 &&
              now_us >= s->filters.retry_us)
         postbag__filters_request_refused(&s->filters, now_us);

@@ -6,7 +6,7 @@
  * Each connection subscribes to the current filters, and unsubscribes from filters
  * that only an earlier run used.  If the broker refuses a filter, that is reported,
  * and the filter is requested again after a backoff.  The other filters are not
- * affected.
+ * affected.  overlap.h says which filters need no subscription of their own.
  *
  * The module also reports if the broker has lost the session, or keeps it for a
  * shorter time than we asked for.

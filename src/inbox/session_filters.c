@@ -18,12 +18,15 @@ static struct session_filter *find(
 int postbag__filters_add(
     struct session_filters *s, const char *text, int is_stale)
 {
+    struct session_filter *known = find(s, text);
     size_t count = s->count + 1;
     void *grown;
     char *copy;
 
-    if (find(s, text) != NULL)
+    if (known != NULL) {
+        known->is_held |= is_stale != 0;
         return POSTBAG_OK;
+    }
     grown = postbag__resize(s->list, count * sizeof(*s->list));
     if (grown == NULL)
         return POSTBAG_ENOMEM;
@@ -32,6 +35,10 @@ int postbag__filters_add(
     if (grown == NULL)
         return POSTBAG_ENOMEM;
     s->requests = grown;
+    grown = postbag__resize(s->ids, count * sizeof(*s->ids));
+    if (grown == NULL)
+        return POSTBAG_ENOMEM;
+    s->ids = grown;
     copy = postbag__copy(text);
     if (copy == NULL)
         return POSTBAG_ENOMEM;
@@ -47,24 +54,47 @@ void postbag__filters_forget(
     *f = s->list[--s->count];
 }
 
-static void add_request(
-    struct session_filters *s, const struct session_filter *f)
+static void add_request(struct session_filters *s, struct session_filter *f)
 {
+    f->is_requested = filter_is_needed(f);
+    s->ids[s->pending] = f->id;
     s->requests[s->pending++] = (struct postbag_subscription){
         .filter = f->text,
-        .unsubscribe = f->is_stale != 0,
+        .unsubscribe = !filter_is_needed(f),
         .reason = POSTBAG_UNANSWERED,
         .qos0 = f->qos0,
         .is_bridge = s->is_bridge,
     };
 }
 
+static void send_requests(struct session_filters *s, int64_t now_us)
+{
+    int has_ids = 0;
+
+    for (size_t i = 0; i < s->pending; i++)
+        has_ids |= s->ids[i] != 0;
+    postbag__link_update_with_ids(
+        s->link, now_us, s->requests, has_ids ? s->ids : NULL, s->pending);
+}
+
 void postbag__filters_request_all(struct session_filters *s, int64_t now_us)
 {
     for (size_t i = 0; i < s->count; i++)
-        if (s->list[i].strikes < FILTER_STRIKES)
+        if (s->list[i].strikes < FILTER_STRIKES && !s->list[i].is_covered)
             add_request(s, &s->list[i]);
-    postbag__link_update(s->link, now_us, s->requests, s->pending);
+    send_requests(s, now_us);
+}
+
+void postbag__filters_request_changes(struct session_filters *s, int64_t now_us)
+{
+    for (struct session_filter *f = s->list; f < s->list + s->count; f++)
+        if (filter_is_needed(f) && !f->is_requested && !filter_is_refused(f))
+            add_request(s, f);
+    int is_subscribing = s->pending > 0;
+    for (size_t i = 0; i < s->count && !is_subscribing; i++)
+        if (s->list[i].is_covered && s->list[i].is_held)
+            add_request(s, &s->list[i]);
+    send_requests(s, now_us);
 }
 
 void postbag__filters_request_refused(struct session_filters *s, int64_t now_us)
@@ -75,7 +105,7 @@ void postbag__filters_request_refused(struct session_filters *s, int64_t now_us)
         if (filter_is_refused(&s->list[s->next_retry]))
             add_request(s, &s->list[s->next_retry]);
     }
-    postbag__link_update(s->link, now_us, s->requests, s->pending);
+    send_requests(s, now_us);
 }
 
 void postbag__filters_take_answers(
@@ -130,5 +160,6 @@ void postbag__filters_clear(struct session_filters *s)
         postbag__filters_forget(s, &s->list[s->count - 1]);
     postbag__free(s->list);
     postbag__free(s->requests);
+    postbag__free(s->ids);
     *s = (struct session_filters){.link = s->link, .is_bridge = s->is_bridge};
 }

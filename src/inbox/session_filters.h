@@ -20,6 +20,12 @@ struct session_filter {
     int is_stale; /* no longer wanted, and to be unsubscribed */
     int reason;   /* the broker's last answer */
     unsigned strikes, qos0;
+    int is_held;      /* the broker's session may have it */
+    int is_requested; /* this connection has sent a SUBSCRIBE with this `id` */
+    /* Only overlap.h sets the next three.  A covered filter is wanted, but a wider one
+     * brings its messages.  A stuck one could not be unsubscribed. */
+    int is_covered, is_stuck;
+    uint32_t id; /* the Subscription Identifier, or 0 */
 };
 
 /* Before the first use, set `link` and `is_bridge`, and zero the other fields. */
@@ -36,6 +42,7 @@ struct session_filters {
     struct session_filter *list;
     size_t count;
     struct postbag_subscription *requests; /* has `count` elements */
+    uint32_t *ids;  /* the Subscription Identifier of each request */
     size_t pending; /* how many requests the transport is working on */
     /* Refused filters are retried in turn.  The search for the next one to retry
      * starts after this index in `list`. */
@@ -46,9 +53,14 @@ struct session_filters {
     int64_t retry_us; /* when to retry a refused filter; 0 if there is none */
 };
 
+static inline int filter_is_needed(const struct session_filter *f)
+{
+    return !f->is_stale && !f->is_covered;
+}
+
 static inline int filter_is_refused(const struct session_filter *f)
 {
-    return !f->is_stale &&
+    return filter_is_needed(f) &&
            (f->reason >= FILTER_FIRST_ERROR || f->strikes >= FILTER_STRIKES);
 }
 
@@ -64,7 +76,13 @@ void postbag__filters_forget_stale(struct session_filters *s);
 /* Frees all filters.  The set can be used again. */
 void postbag__filters_clear(struct session_filters *s);
 
+/* Sends a request for each filter that is not covered. */
 void postbag__filters_request_all(struct session_filters *s, int64_t now_us);
+/* Call this when all requests are answered.  It subscribes to the filters that have lost
+ * their cover or changed their `id`.  If there are none, every cover is granted, and it
+ * unsubscribes from the covered filters. */
+void postbag__filters_request_changes(
+    struct session_filters *s, int64_t now_us);
 /* Subscribes again to one of the filters that the broker has refused.  Each call
  * tries only one, in rotation, because the broker may answer by closing the
  * connection. */

@@ -585,9 +585,11 @@ void postbag__link_subscribe(
         postbag__link_fail(l, now_us, "the subscription failed");
 }
 
-void postbag__link_update(struct link *l, int64_t now_us,
-    struct postbag_subscription *list, size_t count)
+void postbag__link_update_with_ids(struct link *l, int64_t now_us,
+    struct postbag_subscription *list, const uint32_t *ids, size_t count)
 {
+    struct postbag_transport *t = l->transport;
+
     if (count == 0) {
         l->is_subscribed = 1;
         return;
@@ -595,9 +597,16 @@ void postbag__link_update(struct link *l, int64_t now_us,
     l->was_used = 1;
     atomic_store(&l->subscribed_generation, 0);
     expect_suback(l, now_us);
-    if (l->transport->ops->update_subscriptions(l->transport, list, count) !=
-        POSTBAG_OK)
+    int err = ids != NULL ? t->ops->update_with_ids(t, list, ids, count)
+                          : t->ops->update_subscriptions(t, list, count);
+    if (err != POSTBAG_OK)
         postbag__link_fail(l, now_us, "the subscription failed");
+}
+
+void postbag__link_update(struct link *l, int64_t now_us,
+    struct postbag_subscription *list, size_t count)
+{
+    postbag__link_update_with_ids(l, now_us, list, NULL, count);
 }
 
 /* Checks whether the SUBACK has arrived, and disconnects if it is overdue.  A

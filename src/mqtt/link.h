@@ -225,6 +225,9 @@ void postbag__link_subscribe(
  * is 0 again or the link is down. */
 void postbag__link_update(struct link *l, int64_t now_us,
     struct postbag_subscription *list, size_t count);
+/* The same with the operation update_with_ids, unless `ids` is NULL. */
+void postbag__link_update_with_ids(struct link *l, int64_t now_us,
+    struct postbag_subscription *list, const uint32_t *ids, size_t count);
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 

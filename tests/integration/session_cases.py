@@ -58,28 +58,6 @@ class Case(rig.Case):
         report = json.loads(self.cli("check", "-o", "json", *words))
         return {each["check"]: each["state"] for each in report["findings"]}
 
-    def assert_connected_once(self):
-        self.assertEqual(
-            self.firmware.err().count("inbound link: connected"), 1)
-
-
-class Subscriptions(Case):
-    """Tests of the command subscriptions on mosquitto. Subclasses run them
-    with MQTT 5 and with MQTT 3.1.1."""
-
-    def test_filter_removed_from_the_configuration_is_unsubscribed(self):
-        broker = self.broker(lines=["max_queued_messages 5"])
-        self.start_subscribed(broker, "commands=cmd/#", "failing=meter/#")
-        self.stop()
-        self.start_subscribed(broker, "commands=cmd/#")
-        self.stop()
-        self.publish(broker, "meter/x", "1", "--repeat", "10")
-        self.command(broker, "a")
-        self.start_subscribed(broker, "commands=cmd/#")
-        self.wait_effects("a")
-        self.assertEqual(broker.err().count("Received UNSUBSCRIBE"), 1)
-        self.assertNotIn("reports no session", self.firmware.err())
-
     def guarded_broker(self, *filters):
         """Starts a mosquitto that allows subscriptions only to these filters.
         It uses the dynamic security plugin, because an ACL file cannot make
@@ -101,6 +79,28 @@ class Subscriptions(Case):
             self.skipTest("mosquitto has no dynamic security plugin")
         return self.broker(lines=[f"plugin {plugins[0]}",
                                   f"plugin_opt_config_file {config}"])
+
+    def assert_connected_once(self):
+        self.assertEqual(
+            self.firmware.err().count("inbound link: connected"), 1)
+
+
+class Subscriptions(Case):
+    """Tests of the command subscriptions on mosquitto. Subclasses run them
+    with MQTT 5 and with MQTT 3.1.1."""
+
+    def test_filter_removed_from_the_configuration_is_unsubscribed(self):
+        broker = self.broker(lines=["max_queued_messages 5"])
+        self.start_subscribed(broker, "commands=cmd/#", "failing=meter/#")
+        self.stop()
+        self.start_subscribed(broker, "commands=cmd/#")
+        self.stop()
+        self.publish(broker, "meter/x", "1", "--repeat", "10")
+        self.command(broker, "a")
+        self.start_subscribed(broker, "commands=cmd/#")
+        self.wait_effects("a")
+        self.assertEqual(broker.err().count("Received UNSUBSCRIBE"), 1)
+        self.assertNotIn("reports no session", self.firmware.err())
 
     def test_other_filters_keep_working_when_the_broker_refuses_one(self):
         broker = self.guarded_broker("cmd/#")

@@ -196,7 +196,7 @@ CASE(test_section_still_yields_to_a_consumer_in_code_after_on_options)
     assert_ok(open_with("",
         "client_id = gw7\n[consumer commands]\nfilter = gw/gw7/cmd/#\n"
         "yield_to_narrower = 1\n"));
-    assert_true(broker_wait(broker, "SUBACK to gw7", 2));
+    assert_true(broker_wait(broker, "SUBACK to gw7", 1));
     send_command("gw/gw7/cmd/valve");
     send_command("gw/gw7/cmd/other");
     wait_for("SELECT count(*) FROM inbox WHERE topic GLOB '*/other'");

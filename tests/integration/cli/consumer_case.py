@@ -42,15 +42,15 @@ class ConsumerCase(RelayCase):
     def start(self, *sections, client="gw", sessions=("gw-commands",)):
         """Starts a broker, a subscriber for the replies, and a relay with
         these configuration sections. Returns when the relay has subscribed to
-        each consumer's filter."""
+        the consumers' topics."""
         self.mosquitto = self.keep(rig.Broker(self.folder))
         self.replies = self.keep(rig.Subscriber(
             self.folder, self.mosquitto, topic="res/#", kind=Reply))
         self.running = self.relay(self.mosquitto.port, client,
                                   more=ENGINE + "".join(sections))
-        count = "".join(sections).count("[consumer ")
         for session in sessions:
-            self.mosquitto.wait_err(f"Sending SUBACK to {session}\n", count)
+            self.mosquitto.wait_err(f"Sending SUBACK to {session}\n")
+        self.running.wait_err("inbound link: subscribed", len(sessions))
 
     def send(self, name, identity, payload=b"", *more, reply_to="res/1"):
         more += ("-D", "publish", "user-property", "id", identity)

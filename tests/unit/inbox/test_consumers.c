@@ -28,7 +28,6 @@ PLAIN_CASE(test_added_consumers_are_copied_and_keep_their_order)
 {
     struct consumers c = {0};
     char name[] = "valve";
-    const char **filters;
 
     assert_int_equal(add(&c, name, "cmd/valve/#"), POSTBAG_OK);
     assert_int_equal(add(&c, "lamp", "cmd/lamp"), POSTBAG_OK);
@@ -36,10 +35,8 @@ PLAIN_CASE(test_added_consumers_are_copied_and_keep_their_order)
     assert_string_equal(c.list[0].name, "valve");
     assert_ptr_equal(postbag__consumers_find(&c, "lamp"), &c.list[1]);
     assert_null(postbag__consumers_find(&c, name));
-    filters = postbag__consumers_filters(&c);
-    assert_string_equal(filters[0], "cmd/valve/#");
-    assert_string_equal(filters[1], "cmd/lamp");
-    postbag__free(filters);
+    assert_string_equal(postbag__consumers_subscription(&c, 0), "cmd/valve/#");
+    assert_string_equal(postbag__consumers_subscription(&c, 1), "cmd/lamp");
     postbag__consumers_free(&c);
     assert_int_equal(c.count, 0);
 }
