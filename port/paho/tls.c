@@ -14,6 +14,7 @@
  * succeeded.
  */
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -100,8 +101,14 @@ static unsigned set_name(SSL *ssl, struct tls *s)
     if (s->is_address)
         return X509_VERIFY_PARAM_set1_ip_asc(param, s->name) == 1 &&
                SSL_set_tlsext_host_name(ssl, NULL) == 1;
-    return X509_VERIFY_PARAM_set1_host(param, s->name, 0) == 1 &&
-           SSL_set_tlsext_host_name(ssl, s->name) == 1;
+    if (X509_VERIFY_PARAM_set1_host(param, s->name, 0) == 1)
+        return SSL_set_tlsext_host_name(ssl, s->name) == 1;
+    /* OpenSSL 4 checks the name's syntax, and refuses a single letter too. */
+    char text[TLS_TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+        "OpenSSL refuses \"%.64s\" as a host name; see server_name", s->name);
+    record_error(s, text);
+    return 0;
 }
 
 /* Sets our client certificate, key and chain, if we have them.
@@ -158,12 +165,17 @@ static void on_done(SSL *ssl, struct tls *s)
     int64_t end = server != NULL
                       ? postbag__paho_tls_seconds(X509_get0_notAfter(server))
                       : 0;
+    unsigned lacks_alt_name =
+        server != NULL && !s->is_address &&
+        X509_check_host(
+            server, s->name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 0;
     X509_free(server);
     SSL_get0_alpn_selected(ssl, &alpn, &alpn_len);
     postbag__paho_tls_write_guard(ssl);
     pthread_mutex_lock(&tls_lock);
     s->ssl = ssl;
     s->server_end_s = end;
+    s->lacks_alt_name = lacks_alt_name;
     s->is_alpn_missed = s->alpn_len > 0 && alpn_len == 0;
     pthread_mutex_unlock(&tls_lock);
 }
@@ -218,6 +230,18 @@ void postbag__paho_tls_report(const struct paho *t, struct postbag_link *link)
     link->own_certificate_end_s = t->tls->own_end_s;
     link->server_certificate_end_s = t->tls->server_end_s;
     pthread_mutex_unlock(&tls_lock);
+}
+
+const char *postbag__paho_certificate_warning(struct postbag_transport *base)
+{
+    const struct tls *s = postbag__paho_of(base)->tls;
+    pthread_mutex_lock(&tls_lock);
+    unsigned lacks_alt_name = s != NULL && s->lacks_alt_name;
+    pthread_mutex_unlock(&tls_lock);
+    return lacks_alt_name ? "the broker's certificate has the host only as its "
+                            "common name, which OpenSSL 4.1 ignores; add "
+                            "subjectAltName DNS:HOST"
+                          : NULL;
 }
 
 unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size)

@@ -46,6 +46,8 @@ struct tls {
     /* The results of the handshake.  tls_lock in tls.c guards these fields. */
     SSL *ssl; /* the connection's SSL object; use it only in Paho's callbacks */
     unsigned is_alpn_missed;
+    unsigned
+        lacks_alt_name; /* only its common name made the broker acceptable */
     int64_t server_end_s;
     char text[TLS_TEXT_BYTES]; /* the first error, or "" */
 };

@@ -111,6 +111,21 @@ static void wrong_name(
         names, name);
 }
 
+/* OpenSSL 4.1 ignores the common name.  Earlier versions do so if the certificate has a
+   DNS name. */
+static void wrong_host(
+    char *out, size_t size, X509 *certificate, const char *host)
+{
+    if (X509_check_host(certificate, host, 0,
+            X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT, NULL) == 1)
+        (void)snprintf(out, size,
+            "the broker's certificate has the host only as its common name; it "
+            "needs subjectAltName DNS:%s",
+            host);
+    else
+        wrong_name(out, size, certificate, host);
+}
+
 static unsigned is_same_address(const char *one, const char *other)
 {
     struct in6_addr a;
@@ -179,7 +194,7 @@ void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
     describe_subject(subject, sizeof(subject), depth, certificate);
     switch (code) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
-        wrong_name(out, size, certificate, s->name);
+        wrong_host(out, size, certificate, s->name);
         return;
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         wrong_address(out, size, certificate, s->name);

@@ -46,7 +46,7 @@ struct state_facts {
 #define STATE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
 enum {
-    STATE_FILE_BYTES = 3712 + sizeof(POSTBAG_PROBLEM_MAP(STATE_PROBLEM_LINE))
+    STATE_FILE_BYTES = 3904 + sizeof(POSTBAG_PROBLEM_MAP(STATE_PROBLEM_LINE))
 };
 
 struct state_file {

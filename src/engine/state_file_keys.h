@@ -68,6 +68,8 @@
     TEXT(wrong_name, 256) \
     NUMBER(probe_ms)       /* when a refused topic is probed next, or 0 */ \
     NUMBER(resume_s)       /* the end of the back end's latest pause, or 0 */ \
+    /* A flaw of the broker's certificate, or "". */ \
+    TEXT(certificate_warning, 160) \
     NUMBER(own_certificate_start_s) /* notBefore; 0 if unknown or not needed yet */
 /* clang-format on */
 

@@ -492,6 +492,19 @@ static void check_certificate(struct link *l, int64_t now_us, int before)
     l->certificate_us = now_us + CERTIFICATE_US;
 }
 
+static void log_certificate_warning(struct link *l)
+{
+    struct postbag_transport *t = l->transport;
+    const char *text = POSTBAG__TRANSPORT_HAS(t->ops, certificate_warning)
+                           ? t->ops->certificate_warning(t)
+                           : NULL;
+
+    if (text != NULL && text != l->certificate_warning)
+        postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK, "%s link: %s",
+            l->options.name, text);
+    l->certificate_warning = text;
+}
+
 static enum link_change take_up(struct link *l, int64_t now_us)
 {
     char server[24] = "";
@@ -522,6 +535,7 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     check_certificate(l, now_us, CERTIFICATE_OK);
     (void)judge_certificate(
         l, "the broker's", 0, l->info.server_certificate_end_s, CERTIFICATE_OK);
+    log_certificate_warning(l);
     notify(l, LINK_OPENED);
     return LINK_CAME_UP;
 }

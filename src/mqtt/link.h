@@ -116,6 +116,8 @@ struct link {
     struct postbag_link info;
     /* Our certificate's notBefore or 0, and when to check the certificate next. */
     int64_t certificate_start_s, certificate_us;
+    /* What the transport last said about the broker's certificate, or NULL. */
+    const char *certificate_warning;
     int certificate;           /* the last result of certificate_state */
     enum link_verdict verdict; /* how to react to the last failure */
     char error[280];           /* text of the last failure */

@@ -78,6 +78,7 @@ const char *broker_uri(const struct broker *b);
  *       server-address-dns      has 127.0.0.1 as a DNS name
  *       server-address-cn       has it only as its common name
  *       server-address-cn-more  likewise, and is also for localhost
+ *     server-cn           has localhost only as its common name
  *     server-expired      the same, but valid in 2001
  *     server-early        the same, but valid in 2040
  *   client.pem            signed by ca; its key is client.key

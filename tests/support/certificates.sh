@@ -62,6 +62,7 @@ sign server server-address-dns ca subjectAltName=DNS:127.0.0.1
 sign server server-address-cn ca basicConstraints=CA:FALSE -days 2 \
     -subj /CN=127.0.0.1
 sign server server-address-cn-more ca $here -days 2 -subj /CN=127.0.0.1
+sign server server-cn ca basicConstraints=CA:FALSE -days 2 -subj /CN=localhost
 sign server server-expired ca $here -startdate 20010101000000Z \
     -enddate 20020101000000Z
 sign server server-early ca $here -startdate 20400101000000Z \

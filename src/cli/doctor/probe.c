@@ -72,6 +72,9 @@ void probe_login(const struct config *c, struct login *out)
     if (client_connect(&client, &c->mqtt, options) == 0)
         *out =
             (struct login){.link = client.link, .path_warning = client.stall};
+    if (out->link.server_certificate_end_s != 0)
+        out->certificate_warning =
+            client.transport->ops->certificate_warning(client.transport);
     if (out->link.own_certificate_end_s != 0)
         client.transport->ops->validity(client.transport, &out->own_start_s,
             &out->link.own_certificate_end_s);

@@ -18,6 +18,8 @@ struct login {
     char error[280];
     /* A warning about the network path, or NULL. */
     const char *path_warning;
+    /* A warning about the broker's certificate, or NULL. */
+    const char *certificate_warning;
 };
 
 /* Connects to the first server as the relay would, and disconnects. */

@@ -3,6 +3,7 @@
 /* Tests how port/paho verifies a broker: chains, names, dates, ALPN and
    pre-shared keys. */
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <time.h>
 
 #include "paho_rig.h"
@@ -14,6 +15,36 @@
 static const struct broker_options plain = {.tls = 1};
 
 /* ---- names --------------------------------------------------------------- */
+
+int __real_X509_VERIFY_PARAM_set1_host(
+    X509_VERIFY_PARAM *param, const char *name, size_t len);
+int __wrap_X509_VERIFY_PARAM_set1_host(
+    X509_VERIFY_PARAM *param, const char *name, size_t len);
+
+/* A mock of OpenSSL 4.1, which ignores the common name and refuses a name of one
+   letter. */
+int __wrap_X509_VERIFY_PARAM_set1_host(
+    X509_VERIFY_PARAM *param, const char *name, size_t len)
+{
+    X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    return strlen(name) > 1 &&
+           __real_X509_VERIFY_PARAM_set1_host(param, name, len);
+}
+
+CASE(test_host_that_is_only_the_common_name_is_explained)
+{
+    struct rig *rig = tls_mosquitto(
+        state, &(struct broker_options){.tls = 1, .certificate = "server-cn"});
+    tls_refused(
+        rig, "only as its common name", "subjectAltName DNS:localhost", NULL);
+}
+
+CASE(test_server_name_that_openssl_refuses_is_named)
+{
+    struct rig *rig = tls_mosquitto(state, &plain);
+    rig->config.server_name = "a";
+    tls_refused(rig, "OpenSSL refuses \"a\" as a host name", NULL);
+}
 
 CASE(test_certificate_that_matches_the_host_is_accepted)
 {

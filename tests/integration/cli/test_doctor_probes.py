@@ -51,18 +51,39 @@ class Probes(RelayCase):
         self.wait_for_status(delivered=1)
         self.assertEqual(relay.log_text().count("connected"), 1)
 
-    def test_doctor_tells_when_certificates_end(self):
+    def tls_config(self, certificate):
         subprocess.run([CERTIFICATES], cwd=self.folder, check=True,
                        capture_output=True)
         port = self.broker(
-            "allow_anonymous true", f"certfile {self.folder}/server.pem",
+            "allow_anonymous true", f"certfile {self.folder}/{certificate}",
             f"keyfile {self.folder}/server.key").port
-        config = self.write("tls.ini", (
-            f"[postbag]\ndb = {self.db}\n[mqtt]\nuri = ssl://localhost:{port}\n"
+        return self.write("tls.ini", (
+            f"[postbag]\ndb = {self.db}\nrun_dir = {self.run_dir}\n"
+            f"start_jitter_ms = 1\n[mqtt]\nuri = ssl://localhost:{port}\n"
             f"ca_file = {self.folder}/ca.pem\nclient_id = gw\n"
             "mqtt_version = 4\n"))
-        self.assertRegex(self.ok("doctor", self.db, "-c", config),
+
+    def test_doctor_warns_of_a_host_that_is_only_the_common_name(self):
+        config = self.tls_config("server-cn.pem")
+        advice = "subjectAltName DNS:"
+        text = self.run_cli("doctor", self.db, "-c", config).out
+        if "MQTT 3.1.1" not in text:  # OpenSSL 4.1 refuses the certificate.
+            self.assertIn(advice + "localhost", text)
+            return
+        self.assertIn(advice, text)
+        relay = Relay(config, self.path("relay.log"))
+        self.addCleanup(relay.close)
+        self.wait_for_status(link="up")
+        self.assertIn(advice, relay.log_text())
+        broker, = self.json("doctor", self.db, "-c", config)["brokers"]
+        self.assertIn(advice, broker["certificate_warning"])
+
+    def test_doctor_tells_when_certificates_end(self):
+        config = self.tls_config("server.pem")
+        text = self.ok("doctor", self.db, "-c", config)
+        self.assertRegex(text,
                          "MQTT 3.1.1\ncertificate +the broker's, expires 2")
+        self.assertNotIn("subjectAltName", text)
         broker, = self.json("doctor", self.db, "-c", config)["brokers"]
         self.assertEqual((broker["error"], broker["mqtt_version"]), (None, 4))
 
