@@ -40,7 +40,8 @@ class Case(test_true_times.Case):
                 len(gateway.true_times),
                 "SELECT topic, attributes FROM postbag_message"):
             attributes = json.loads(text)
-            mark = marks[topic.split("/", 2)[2]] = attributes.get("timequality")
+            mark = attributes.get("timequality")
+            marks[topic.split("/", 2)[2]] = mark
             if mark != "unsynced":
                 self.assertAlmostEqual(
                     datetime.fromisoformat(attributes["time"]).timestamp(),
@@ -77,7 +78,8 @@ class FastClock(Case):
                 self.mosquitto, f"gw/{gateway.name}/cmd/app", json.dumps({
                     "specversion": "1.0", "source": "/test", "type": "t",
                     "id": command, "expirytime": end.isoformat()}),
-                "-D", "publish", "content-type", "application/cloudevents+json")
+                "-D", "publish", "content-type",
+                "application/cloudevents+json")
         ends = sorted(["late expired", "valid done"] * consumers)
         rig.wait_for(lambda: len(gateway.sql(
             "SELECT 1 FROM inbox WHERE state <> 'due'")) == len(ends), "ends")

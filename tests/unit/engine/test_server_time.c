@@ -526,7 +526,7 @@ CASE(test_later_answer_still_expires_a_command_that_waits_for_its_action)
     assert_int_equal(world.commands[n].ran_ms, 0);
 }
 
-/* Its option makes the relay judge a command's deadline again for this consumer. */
+/* Its option makes the relay decode a command again for this consumer. */
 static void add_second_consumer(void)
 {
     const struct postbag_consumer_options options = {
@@ -547,7 +547,7 @@ static int answer_at_a_later_look(void *ctx)
     return world_is_unsynced(ctx);
 }
 
-CASE(test_answer_between_two_consumers_ends_the_wait_of_the_first)
+CASE(test_answer_while_a_command_is_stored_ends_the_wait_of_each_consumer)
 {
     set_clock(-HOUR_MS);
     world.set_up_consumers = add_second_consumer;
