@@ -27,6 +27,7 @@ class OnPostgresql(Case):
         self.use(self.url)
         backend.empty_postgresql()
         self.old_program = released.backend(self.version)
+        self.call("init", "--db", self.url, program=self.old_program)
         self.old = self.old_worker()
         self.send(20, Board(self, "old", released.command()),
                   Board(self, "other", released.command()))

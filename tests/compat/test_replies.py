@@ -20,6 +20,7 @@ class Silence(released.Case):
         self.backend = os.path.join(self.folder, "backend.db")
         program = [test_receipts.PYTHON, "-B", "-m", "postbag_backend"]
         env = {"PYTHONPATH": str(released.source() / "port/backend")}
+        rig.init_backend(self.backend, test_receipts.PYTHON, env["PYTHONPATH"])
         self.keep(rig.Process(self.folder, "worker", [
             *program, "run", self.mosquitto.uri("mqtt"), "--db", self.backend],
             env))

@@ -226,6 +226,7 @@ class Both:
         self.assertEqual(self.count("postbag_consumer"), 2)
 
     def test_no_second_consumer_stores_beside_the_default_one(self):
+        self.command("init")
         for start in (lambda: self.old_worker(self.url)), self.worker:
             worker = start()
             self.assertIn("consumer default", self.command(

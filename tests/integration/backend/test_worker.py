@@ -335,6 +335,8 @@ class Long(workers.Case):
     def released_worker(self):
         git_history.extract(git_history.LAST, "old", "port/backend")
         shutil.copy("app.py", "old")
+        if self.starts == 0:
+            rig.init_backend(self.url, sys.executable, "old")
         self.starts += 1
         worker = self.keep(rig.Process(self.folder, f"old{self.starts}", [
             sys.executable, "-m", "postbag_backend", "run", STORE, "--shared",
