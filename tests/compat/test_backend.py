@@ -95,7 +95,11 @@ import test_setup
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
 import backend  # noqa: E402
 import psycopg  # noqa: E402
+import samples  # noqa: E402
+import scene  # noqa: E402
+from postbag_backend import RetryLater  # noqa: E402
 from postbag_backend.cli import arguments  # noqa: E402
+from postbag_backend.cli.verbs import open_database  # noqa: E402
 
 PROGRAM = [sys.executable, "-B", "-m", "postbag_backend"]
 HANDLERS = release.FROZEN / "backend"
@@ -849,6 +853,30 @@ class Tests0130(SetupTests):
                        f" SET deadline_ms = {time.time() + 2:.0f}000")
         rig.wait_for(lambda: ("cancelled", "expired")
                      in self.rows(self.STATES), "it expires", interval=.05)
+
+    def test_messages_that_wait_for_their_key_survive_a_rollback(self):
+        def keyed(seq):
+            return samples.message(seq, b"%d" % seq, partitionkey="k",
+                                   sequenceafter="0")
+
+        def wait_stored(*payloads):
+            rig.wait_for(lambda: [
+                row[-1] for row in self.rows(MESSAGES) if row[0] == "gw/a/data"
+            ] == [*payloads], "they are stored", interval=.05)
+
+        self.create_tables()
+        with contextlib.closing(open_database(self.place, False)) as db:
+            scene.receive(db, keyed(1), keyed(2), error=RetryLater())
+        with unittest.mock.patch.dict(self.env):
+            self.roll_back()
+            worker = self.start_worker()
+        wait_stored(b"1")
+        self.renew("postbag_postponed", "due_ms")
+        wait_stored(b"1", b"2")
+        worker.end()
+        self.start_worker()
+        self.repeat("gw/a/data", json.dumps(keyed(3).properties), b"3")
+        wait_stored(b"1", b"2", b"3")
 
 
 class Sqlite0130(Tests0130, Sqlite, test_setup.Case):

@@ -20,7 +20,8 @@ def handle(db: Any, message: Message) -> None:
     marks = "?, ?, ?, ?"
     if not isinstance(db, sqlite3.Connection):
         marks = marks.replace("?", "%s")
-        db.execute("SET LOCAL lock_timeout = 20")  # so a short lock suffices
+        # Without the usual wait, a short lock suffices to postpone a message.
+        db.execute("LOCK effect IN ROW EXCLUSIVE MODE NOWAIT")
     db.execute(
         f"INSERT INTO effect(consumer, gateway, lane, n) VALUES ({marks})",
         (os.environ["POSTBAG_BACKEND_CONSUMER"], message.gateway,

@@ -7,6 +7,7 @@ hand-written messages from a gateway."""
 import json
 import logging
 import os
+import random
 import tempfile
 import unittest
 from unittest import mock
@@ -197,6 +198,35 @@ class Rules(Tables):
         self.restart()
         self.retry(2)
         self.assertEqual(self.applied(), [1, 2, 3])
+
+    def test_first_goes_on_although_its_followers_are_read_first(self) -> None:
+        self.failing[1] = RetryLater()
+        self.send(keyed(1), keyed(2, 1), keyed(3, 2))
+        self.failing.clear()
+        self.sql("UPDATE postbag_postponed SET due_ms = 0")
+        self.retry()
+        self.assertEqual(self.applied(), [1, 2, 3])
+
+    def test_no_lane_idles_while_the_handler_fails_at_random(self) -> None:
+        def handler(db: object, given: Message) -> None:
+            effect(db, given)
+            if dice.random() < 0.2:
+                raise RetryLater()
+
+        dice = random.Random(rig.SEED)
+        self.worker.writer.handler = handler
+        for first in range(1, 101, 10):
+            self.send(*(keyed(n, key=str(n % 3))
+                        for n in range(first, first + 10)))
+            self.retry(dice.choice([0, 1, 40]))
+        while self.count("postponed"):
+            self.assertEqual(self.sql(
+                "SELECT number FROM postbag_postponed WHERE attempts = 0"
+                " AND due_ms > 0 AND number IN (SELECT min(postponed)"
+                " FROM postbag_lane GROUP BY lane)"), [])
+            self.retry(dice.choice([1, 2, 40]))
+        self.assertEqual(sorted(self.applied(), key=lambda n: n % 3),
+                         sorted(range(1, 101), key=lambda n: n % 3))
 
     def test_dead_letter_in_a_line_lets_no_other_pass(self) -> None:
         self.failing[1] = RetryLater()

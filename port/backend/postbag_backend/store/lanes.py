@@ -68,12 +68,14 @@ def hold(db: Database, consumer: str, arrivals: list[Arrival]
     result = []
     for each, spot in zip(arrivals, spots):
         if spot:
+            key, own = spot
             number, wait_ms = ahead.get(spot, (None, 0))
-            must_wait = spot[0] in blocked or number not in leaving
+            # Stored messages come in any order, so only their numbers count.
+            must_wait = number not in leaving or own == END and key in blocked
             if must_wait and each.needs_handler:
-                each = follower(each, max(wait_ms, blocked.get(spot[0], 0)))
+                each = follower(each, max(wait_ms, blocked.get(key, 0)))
             if must_wait or each.postpone:
-                blocked[spot[0]] = each.least_delay_ms
+                blocked[key] = each.least_delay_ms
             else:
                 leaving.add(each.postponed_number)
         result.append(each)
