@@ -52,6 +52,7 @@
 #define section_header_read postbag__section_header_read
 #define section_kinds postbag__section_kinds
 #define span_is postbag__span_is
+#define text_file_has_hung_up postbag__text_file_has_hung_up
 #define text_file_next postbag__text_file_next
 #define variables_define postbag__variables_define
 #define variables_expand postbag__variables_expand

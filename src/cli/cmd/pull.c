@@ -13,6 +13,7 @@
 #include "common/when.h"
 #include "inbox/consumer_store.h"
 #include "ini/quantity.h"
+#include "ini/text_file.h"
 #include "postbag/inbox.h"
 #include "postbag/linux.h"
 #include "postbag/transport.h"
@@ -291,7 +292,7 @@ static int read_reply(const char *path, char **buffer, size_t *len)
     *buffer = malloc(MOST_BYTES + 1);
     if (*buffer != NULL)
         *len = fread(*buffer, 1, MOST_BYTES + 1, from);
-    if (*buffer == NULL || ferror(from))
+    if (*buffer == NULL || ferror(from) || text_file_has_hung_up(fileno(from)))
         code = cli_errno(CLI_ERROR, path);
     if (!is_stdin)
         (void)fclose(from);

@@ -174,7 +174,7 @@ static int read_payload(
     }
     m->payload = payload_buffer;
     m->payload_len = len;
-    if (ferror(s->from))
+    if (ferror(s->from) || text_file_has_hung_up(fileno(s->from)))
         return cli_errno(CLI_ERROR, s->name);
     if (len == MOST_BYTES)
         return cli_error(CLI_ERROR,
