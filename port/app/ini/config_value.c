@@ -166,6 +166,12 @@ struct config_value config_value_read(
     return (struct config_value){.span = plain, .is_none = is_none};
 }
 
+static int has_filters(const struct option_row *o)
+{
+    return option_is_filter(o) || ends_with(o->name, "_topics") ||
+           strcmp(o->name, "exclude") == 0;
+}
+
 const char *config_value_doubt(const struct option_row *o, const char *text)
 {
     if (option_is_filter(o) && strchr(text, ',') != NULL)
@@ -174,8 +180,10 @@ const char *config_value_doubt(const struct option_row *o, const char *text)
     if (option_is_filter(o) && strchr(text, ' ') != NULL)
         return "is one topic filter, and the space is part of it; use a "
                "section for each filter";
-    if (option_is_filter(o) && strchr(text, '*') != NULL)
-        return "has a *, which is no wildcard in MQTT: + is one level, # all";
+    if (has_filters(o) && strchr(text, '*') != NULL)
+        return CONFIG_VALUE_STAR;
+    if (strcmp(o->name, "topic_prefixes") == 0 && strchr(text, '*') != NULL)
+        return "has a *, which is no wildcard: give only how the topics begin";
     if (strcmp(o->name, "prefix") == 0 && !ends_with(text, "/"))
         return "does not end with /, so it joins the topic's first level";
     if (strcmp(o->name, "exec") == 0 &&

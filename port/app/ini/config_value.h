@@ -24,6 +24,10 @@ struct config_value {
 struct config_value config_value_read(
     const struct option_row *o, const char *rest);
 
+/* The warning for a topic filter that has a *. */
+#define CONFIG_VALUE_STAR \
+    "has a *, which is no wildcard in MQTT: + is one level, # all"
+
 /* Returns a warning if the value `text` is valid but probably a mistake, such as a
  * comma in a topic filter.  Otherwise returns NULL. */
 const char *config_value_doubt(const struct option_row *o, const char *text);

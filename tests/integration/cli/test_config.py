@@ -43,6 +43,18 @@ class Config(CliTest):
             self.assertEqual(result.returncode, 0)
             self.assertEqual("means minutes" in result.err, warns, line)
 
+    def test_star_in_any_topic_filter_gets_a_warning(self):
+        forward = "[forward a]\nuri = tcp://127.0.0.1:2\n"
+        for lines in ("raw_topics = sbfspot_*", "reply_topics = a/#, b/*",
+                      "receipt_topics = a/*", "topic_prefixes = a/*",
+                      forward + "topic = a/* out 1",
+                      forward + "filter = a/#\nexclude = a/*"):
+            path = self.write("relay.ini",
+                              GOOD.format(db=f"{self.db}\n{lines}"))
+            result = self.run_cli("relay", "--check", "--config", path)
+            self.assertEqual(result.returncode, 0, result.err)
+            self.assertEqual(result.err.count("no wildcard"), 1, lines)
+
     def test_config_unknown_keys_and_sections_are_named(self):
         self.refuses(':2: there is no key "windov" in [postbag]',
                      "[postbag]\nwindov = 3\n")
