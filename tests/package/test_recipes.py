@@ -194,6 +194,17 @@ class Buildroot(unittest.TestCase):
         self.assertEqual(Path("/", site).resolve(), ROOT)
 
 
+class Debian(unittest.TestCase):
+    def test_packages_need_the_paho_that_the_manual_names(self):
+        least = re.search(r"at least .* Paho ([\d.]+\d)",
+                          read(ROOT / "docs/porting.md"))[1]
+        linked = [stanza for stanza in read(DIST / "debian/control").split("\n\n")
+                  if "${shlibs:Depends}" in stanza]
+        self.assertTrue(linked)
+        for stanza in linked:
+            self.assertIn(f"libpaho-mqtt1.3 (>= {least})", stanza)
+
+
 if __name__ == "__main__":
     VERSION = sys.argv[1]
     unittest.main(argv=sys.argv[:1])
