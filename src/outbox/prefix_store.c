@@ -2,11 +2,13 @@
 /* See prefix_store.h. */
 #include "outbox/prefix_store.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "base/topicfilter.h"
 #include "outbox/wire_form.h"
 #include "schema/on_demand_sql.h"
 
@@ -71,10 +73,42 @@ static ptrdiff_t begin(struct arena *sql, const char *verb, const char *dest)
     return at;
 }
 
+static int has_prefix(const char *prefixes, const char *filter)
+{
+    const char *next;
+
+    for (const char *at = prefixes; at != NULL; at = next) {
+        size_t len = take_prefix(&at, &next);
+
+        if (strncmp(filter, at, len) == 0)
+            return 1;
+    }
+    return 0;
+}
+
+/* Appends the condition that the new row is no reply on a topic that matches the
+ * filter.  Each step of the recursion removes one level from the filter `f` and the
+ * topic `t`. */
+static void add_no_reply(struct arena *sql, const char *filter, size_t len)
+{
+    add_literal(sql,
+        " AND NOT (instr(ifnull(NEW.headers, ''), '\"causationid\":')"
+        " AND EXISTS (WITH RECURSIVE m(f, t) AS (SELECT '",
+        filter, len);
+    add(sql, " || '/', NEW.topic || '/'");
+    if (filter[0] == '+' || filter[0] == '#')
+        add(sql, " WHERE NEW.topic NOT GLOB '$*'");
+    add(sql,
+        " UNION ALL SELECT substr(f, instr(f, '/') + 1),"
+        " substr(t, instr(t, '/') + 1) FROM m WHERE t <> '' AND"
+        " substr(f, 1, instr(f, '/')) IN ('+/', substr(t, 1, instr(t, '/'))))"
+        " SELECT 1 FROM m WHERE f = '#/' OR f || t = ''))");
+}
+
 /* Returns the CREATE statement, or NULL without memory.  An allowed put reads no
  * table. */
-static const char *make_trigger(
-    struct arena *sql, const char *dest, const char *prefixes)
+static const char *make_trigger(struct arena *sql, const char *dest,
+    const char *prefixes, const char *reply_topics)
 {
     ptrdiff_t start = begin(sql, "CREATE TRIGGER ", dest);
     const char *next;
@@ -96,9 +130,15 @@ static const char *make_trigger(
         ") FROM outbox_prefix_rule AS r JOIN outbox_dest AS d"
         " ON d.name = r.dest AND d.epoch = r.epoch WHERE r.dest = '",
         dest, strlen(dest));
-    add(sql,
-        " AND instr(ifnull(NEW.headers, ''), '" FORWARDED "') <> 1"
-        " AND instr(ifnull(NEW.headers, ''), '\"causationid\":') = 0; END");
+    add(sql, " AND instr(ifnull(NEW.headers, ''), '" FORWARDED "') <> 1");
+    for (const char *at = reply_topics; at != NULL; at = next) {
+        size_t len = take_prefix(&at, &next);
+        const char *filter = postbag__filter_topics(at);
+
+        if (len > 0 && !has_prefix(prefixes, filter))
+            add_no_reply(sql, filter, len - (size_t)(filter - at));
+    }
+    add(sql, "; END");
     return sql->err == POSTBAG_OK ? postbag__arena_at(sql, start) : NULL;
 }
 
@@ -155,11 +195,13 @@ static int write_rule(struct db *db, const char *dest, const char *trigger)
     return err == POSTBAG_OK ? postbag__exec(db, trigger) : err;
 }
 
-int postbag__prefixes_set(struct db *db, const char *dest, const char *prefixes)
+int postbag__prefixes_set(struct db *db, const char *dest, const char *prefixes,
+    const char *reply_topics)
 {
     struct arena sql = {0};
     const char *trigger =
-        prefixes[0] == '\0' ? NULL : make_trigger(&sql, dest, prefixes);
+        prefixes[0] == '\0' ? NULL
+                            : make_trigger(&sql, dest, prefixes, reply_topics);
     int err = sql.err == POSTBAG_OK
                   ? is_set(db, dest, trigger)
                   : postbag__fail(&db->fault, sql.err, "no memory");
@@ -169,6 +211,25 @@ int postbag__prefixes_set(struct db *db, const char *dest, const char *prefixes)
     postbag__arena_free(&sql);
     /* A damaged table must not keep the relay from starting and repairing it. */
     return err == 1 || err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
+}
+
+int postbag__prefixes_exist(struct db *db, const char *dest)
+{
+    int found = is_set(db, dest, NULL);
+
+    return found < 0 ? found : !found;
+}
+
+/* No destination has a negative epoch. */
+int postbag__prefixes_suspend(struct db *db, int is_suspended)
+{
+    assert(postbag__in_transaction(db));
+    if (!has_table(db))
+        return POSTBAG_OK;
+    return SQL_RUN(db,
+        "UPDATE main.outbox_prefix_rule SET epoch = ~epoch"
+        " WHERE (epoch >= 0) = ?1",
+        SQL_INT(is_suspended != 0));
 }
 
 int postbag__prefixes_follow_epoch(

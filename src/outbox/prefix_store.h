@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Stores the option topic_prefixes.  As with a profile's prefixes, a trigger for each
- * destination enforces it for every writer.  Replies and forwarded messages are
- * exempt, because other options choose their topics.
+ * destination enforces it for every writer.  Forwarded messages are exempt, and so are
+ * replies on the topics that reply_topics allows.
  *
  * Release 0.12.0 cannot remove the rule.  So the trigger acts only while the
  * destination has the epoch in the table outbox_prefix_rule, and that release ends
@@ -18,9 +18,15 @@
 POSTBAG_CHECK int postbag__prefixes_check(
     const char *prefixes, struct postbag_fault *why);
 /* Stores the rule in a transaction of its own, or removes it if `prefixes` is
- * empty.  Writes nothing if nothing changes. */
-POSTBAG_CHECK int postbag__prefixes_set(
-    struct db *db, const char *dest, const char *prefixes);
+ * empty.  `reply_topics` is a valid value of that option, or NULL.  Writes nothing if
+ * nothing changes. */
+POSTBAG_CHECK int postbag__prefixes_set(struct db *db, const char *dest,
+    const char *prefixes, const char *reply_topics);
+/* Returns 1 if the destination has a rule, 0, or an error. */
+POSTBAG_CHECK int postbag__prefixes_exist(struct db *db, const char *dest);
+/* Suspends the rules of all destinations, or puts them in force again.  Do both in one
+ * transaction. */
+POSTBAG_CHECK int postbag__prefixes_suspend(struct db *db, int is_suspended);
 /* Keeps the rule in force.  Call it in the transaction that raises the
  * destination's epoch to `epoch`. */
 POSTBAG_CHECK int postbag__prefixes_follow_epoch(

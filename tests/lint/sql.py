@@ -40,7 +40,8 @@ def preprocess(cc, root, path):
     replaced by 0, because a quote in one would look like the start of a
     string."""
     code = subprocess.check_output(
-        [cc, "-E", "-P", "-Isrc", "-Isrc/cli", "-Iinclude", path],
+        [cc, "-E", "-P", "-Isrc", "-Isrc/cli", "-Iport/app",
+         "-Iinclude", path],
         cwd=root, text=True)
     return re.sub(rf"({LITERAL})|'(?:\\.|[^'\\])+'",
                   lambda match: match[1] or "0", code)

@@ -13,4 +13,7 @@ void advice_proxy(const struct plan *p);
  * how to start the relay. */
 void advice_all(const struct plan *p);
 
+/* Prints how to deliver the messages that wait under the name `old`. */
+void advice_old_name(const struct plan *p, const char *old);
+
 #endif

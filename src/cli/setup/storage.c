@@ -16,6 +16,7 @@
 #include "base/config.h"
 #include "base/lesser.h"
 #include "common/cli.h"
+#include "db/db.h"
 #include "db/file_format.h"
 #include "db/transaction.h"
 #include "outbox/prefix_store.h"
@@ -23,6 +24,7 @@
 #include "outbox/receipt_store.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
+#include "state/relay_state.h"
 
 enum { KIB = 1024, MIB = KIB * KIB };
 
@@ -262,21 +264,38 @@ static int write_receipts(struct db *db, const struct postbag_config *c)
     return postbag__db_end(db, err);
 }
 
+/* A database that a relay has used may still serve a program with another file.  So it
+ * gets no new rule.  But a rule for topics that it has must follow a new name. */
+static int write_rules(struct db *db, const struct config *file)
+{
+    const struct postbag_config *c = &file->engine;
+    int is_unused =
+        SQL_FIND(db, "SELECT 1 FROM outbox_dest WHERE name = 'main'"
+                     " AND (SELECT max(epoch) FROM outbox_dest) = 0");
+    int needs_rule =
+        is_unused != 0 ? is_unused : postbag__prefixes_exist(db, "main");
+
+    if (needs_rule != 1)
+        return needs_rule;
+    int err = is_unused && config_has_receipts(file) ? write_receipts(db, c)
+                                                     : POSTBAG_OK;
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__prefixes_set(db, "main",
+        c->topic_prefixes != NULL ? c->topic_prefixes : "", c->reply_topics);
+}
+
 /* Stores the file's receipts and its rule for topics, so that they also apply to a
  * program that puts or relays before the configured relay's first start. */
 static int store_rules(const struct postbag_admin_config *config,
     const struct config *file, struct postbag_fault *why)
 {
-    const char *prefixes = file->engine.topic_prefixes;
     struct postbag_admin *admin;
     int err = postbag_admin_open(&admin, config, why);
 
     if (err != POSTBAG_OK)
         return err;
-    if (config_has_receipts(file))
-        err = write_receipts(&admin->db, &file->engine);
-    if (err == POSTBAG_OK && prefixes != NULL)
-        err = postbag__prefixes_set(&admin->db, "main", prefixes);
+    err = write_rules(&admin->db, file);
     *why = admin->db.fault;
     postbag_admin_close(admin);
     return err;
@@ -302,8 +321,7 @@ int storage_make_database(const struct plan *p, const struct config *file)
             p->db, strerror(errno)); /* NOLINT(concurrency-mt-unsafe) */
     mode_t mask = umask(077);
     int err = postbag_admin_init(&config, 0, &why);
-    /* An existing database may still serve a program with another file. */
-    if (err == POSTBAG_OK && is_new)
+    if (err == POSTBAG_OK && relay_life_of_any(p->db) != RELAY_RUNS)
         err = store_rules(&config, file, &why);
     (void)umask(mask);
     if (err != POSTBAG_OK)

@@ -17,6 +17,7 @@
 #include "inbox/template.h"
 #include "mqtt/service.h"
 #include "outbox/message.h"
+#include "outbox/prefix_store.h"
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
 
@@ -146,6 +147,28 @@ static void adapt(struct postbag_message *m, const char *status,
         m->priority = REPLY_PRIORITY;
 }
 
+/* Puts a reply whose topic has been allowed.  The rule of topic_prefixes knows only the
+ * relay's present reply_topics, and not a puller's own or those of a kept reply.  Its
+ * suspension writes a page, so that is tried only after a refusal. */
+static int put_allowed(struct postbag_writer *w,
+    const struct postbag_message *m, struct postbag_id *id_out)
+{
+    const struct postbag_fault earlier = w->db.fault;
+    int err = postbag_put(w, m, id_out);
+
+    if (err != POSTBAG_EINVAL || !postbag__in_transaction(&w->db))
+        return err;
+    w->db.fault = earlier;
+    err = postbag__prefixes_suspend(&w->db, 1);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag_put(w, m, id_out);
+    if (!postbag__in_transaction(&w->db))
+        return err;
+    int resumed = postbag__prefixes_suspend(&w->db, 0);
+    return resumed != POSTBAG_OK ? resumed : err;
+}
+
 /* Puts a copy of `m`, with the same id, for each further row of `origins`.  The first
  * copy cannot be taken back.  So one that the outbox refuses is left out, and its
  * sender gets the stored reply by asking again. */
@@ -158,7 +181,7 @@ static int put_copies(struct postbag_writer *w, struct stmt *origins,
     m.id = id;
     while ((found = postbag__row(origins)) == 1) {
         m.dest = postbag__col_text(origins, 0);
-        int err = postbag_put(w, &m, NULL);
+        int err = put_allowed(w, &m, NULL);
 
         if (err == POSTBAG_EFULL || reply_error_is_permanent(err))
             w->db.fault = earlier;
@@ -180,7 +203,7 @@ static int put_for_origins(struct postbag_writer *w,
 
     if (found == 1)
         m.dest = postbag__col_text(&origins, 0);
-    int err = found < 0 ? found : postbag_put(w, &m, &id);
+    int err = found < 0 ? found : put_allowed(w, &m, &id);
     if (err == POSTBAG_OK && found == 1)
         err = put_copies(w, &origins, m, &id);
     postbag__finish(&origins);

@@ -62,8 +62,11 @@ class BeforeTheFirstStart(RelayCase):
         self.relay(port)
         self.wait_for_status(delivered=1, unconfirmed=1, receipts=1)
 
-    def test_setup_stores_no_rule_in_a_database_that_exists(self) -> None:
+    def test_setup_stores_no_rule_in_a_relays_database(self) -> None:
         """A program with another file may still use that database."""
+        relay = self.relay(self.nowhere())
+        relay.wait_err("relay owns")
+        relay.stop()
         self.ok("setup", "tcp://127.0.0.1:1", "--offline", "--remote",
                 "--name=gw1", "--db", self.db,
                 "--config", self.path("new.ini"))

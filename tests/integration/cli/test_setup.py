@@ -379,6 +379,13 @@ class Database(SetupCase):
         self.assertEqual([row["id"] for row in self.json("ls", self.db)],
                          [message])
 
+    def test_rules_apply_at_once_if_no_relay_has_used_the_database(self):
+        self.db = self.path("own.db")
+        self.sql("CREATE TABLE mine(x)")
+        self.setup("--name=gw1", "--remote")
+        self.refused(ERROR, "topic_prefixes", "put", self.db, "t", "-m", "x")
+        self.assertEqual(self.status()["receipts"], 1)
+
     def test_setup_warns_of_a_second_writer_only_if_other_tables_exist(self):
         self.db = self.path("gw.db")
         self.assertNotIn("second writer",
@@ -448,13 +455,17 @@ class Database(SetupCase):
             f'"$0" setup {OFFLINE} --name a --db /var/lib/x/a.db'
             " -c /etc/postbag/b.ini;"
             f'"$0" setup {OFFLINE} --name a --db /root/a.db'
-            " --name '${device}' -c /etc/postbag/c.ini")
+            " --name '${device}' -c /etc/postbag/c.ini;"
+            f'"$0" setup {OFFLINE} --db /tmp/a.db -c /etc/postbag/d.ini')
         self.assertEqual(done.returncode, OK, done.stderr)
         self.assertIn("service:\n\n    systemctl enable --now"
                       " postbag-relay@gateway\n/etc/postbag/gateway.ini\n"
                       "/var/lib/postbag/gateway.db\n", done.stdout)
         self.assertIn("ReadWritePaths=/var/lib/x/ ", done.stdout)
-        self.assertIn("cannot see /root/a.db", done.stdout)
+        self.assertEqual(done.stdout.count("ProtectHome"), 1)
+        self.assertIn(" ProtectHome=read-only ReadWritePaths=/root/ ",
+                      done.stdout)
+        self.assertIn("cannot see /tmp/a.db", done.stdout)
 
     @needs_root
     def test_user_named_by_the_owner_flag_owns_and_can_use_the_database(self):

@@ -5,7 +5,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from harness import OK, POSTBAG, Relay, RelayCase, end
+from harness import OK, POSTBAG, Relay, RelayCase, end, wait_for
 
 LINE = "topic_prefixes = gw/gw1/\n"
 REFUSAL = "option topic_prefixes: topic must begin with one of gw/gw1/"
@@ -101,16 +101,54 @@ class Prefixes(RelayCase):
         self.edit("reply_topics = gw/gw1/res/#", "reply_topics = app/#")
         self.edit("[consumer commands]\n", "[consumer commands]\nexec = cat\n")
         self.start().wait_err("subscribed")
-        self.publish(self.port, "-t", "gw/gw1/cmd/echo",
-                     "-D", "publish", "response-topic", "app/7",
-                     "-D", "publish", "user-property", "id", "1")
+        self.ask("app/7")
         self.wait_for_status(delivered=1)
 
-    def test_only_a_header_named_causationid_marks_a_reply(self) -> None:
-        self.put("app/7", "x", "--headers", '{"causationid": "1"}')
-        result = self.run_cli("put", self.db, "app/7", "-m", "x",
-                              "--headers", '{"column": "causationid"}')
-        self.assertIn(REFUSAL, result.err)
+    def test_only_a_reply_on_an_allowed_topic_is_exempt(self) -> None:
+        put = "INSERT INTO outbox(topic, payload, headers) VALUES ('%s', 'x',"
+        reply = put + " json_object('causationid', '1'))"
+        with self.assertRaisesRegex(sqlite3.IntegrityError, REFUSAL):
+            self.sql(reply % "app/7")
+        self.edit("reply_topics = gw/gw1/res/#",
+                  "reply_topics = app/+/res/# , it's/[a]?,+/one,gw/gw1/res/#")
+        self.assertEqual(self.start().stop(), OK)
+        self.sql("CREATE TABLE mine(x)", "ALTER TABLE mine RENAME TO renamed")
+        for topic in "app/7/res", "app//res/a/b", "it''s/[a]?", "x/one":
+            self.sql(reply % topic)
+        for topic in ("sales/1", "app/7", "app/7/8/res/a", "app/7/rest",
+                      "it''s/ab", "x/one/", "x/y/one", "$x/one"):
+            with self.assertRaisesRegex(sqlite3.IntegrityError, REFUSAL):
+                self.sql(reply % topic)
+        with self.assertRaisesRegex(sqlite3.IntegrityError, REFUSAL):
+            self.sql(put % "x/one" + " json_object('column', 'causationid'))")
+        self.ok("verify", self.db)
+
+    def ask(self, topic: str) -> None:
+        self.publish(self.port, "-t", "gw/gw1/cmd/echo",
+                     "-D", "publish", "response-topic", topic,
+                     "-D", "publish", "user-property", "id", "1")
+
+    def wait_for_command(self) -> None:
+        wait_for(lambda: self.sql("SELECT 1 FROM inbox"), "the command")
+
+    def test_kept_and_repeated_replies_pass(self) -> None:
+        self.edit("reply_topics = gw/gw1/res/#", "reply_topics = app/#")
+        self.start().wait_err("subscribed")
+        self.ask("app/7")
+        self.wait_for_command()
+        self.ok("inbox", "done", self.db, "1", "-m", "ok")
+        self.wait_for_status(delivered=1)
+        self.ask("app/8")
+        self.wait_for_status(delivered=2)
+
+    def test_reply_goes_where_the_pullers_own_filters_allow(self) -> None:
+        self.start().wait_err("subscribed")
+        self.ask("app/7")
+        self.wait_for_command()
+        self.ok("inbox", "done", self.db, "1", "-m", "ok",
+                "--reply-topics", "app/#")
+        self.wait_for_status(delivered=1)
+        self.assert_refused("app/7")
 
     def test_forwarded_message_keeps_its_topic(self) -> None:
         local = self.broker().port
