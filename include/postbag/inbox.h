@@ -108,7 +108,8 @@ struct postbag_action {
 /**
  * Make the commands `name` of the consumer "commands" an action.  That consumer needs a
  * handler, which gets all other commands.  A command without a deadline is rejected.
- * The action gets its own thread and connection, as a slow part does.
+ * The action gets its own thread and connection, as a slow part does.  That takes three
+ * descriptors and up to 1 MiB of RAM, so raise RLIMIT_NOFILE for hundreds of actions.
  * @param action  copied
  * @return POSTBAG_OK, EINVAL, ESTATE (running), EBUSY (another program has actions on
  *         this database), EIO, EVERSION, ENOMEM.  The log has the cause.

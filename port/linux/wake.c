@@ -39,8 +39,10 @@ int postbag__linux_wake_new(void *ctx, struct postbag_wake **out)
     w->network = (struct network){.routes = -1, .resumes = -1};
     w->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (w->bell < 0) {
+        int cause = errno;
+
         free(w);
-        return POSTBAG_EIO;
+        return postbag__linux_error(cause);
     }
     *out = w;
     return POSTBAG_OK;

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "base/port_call.h"
 #include "base/side_file.h"
 #include "base/state_path.h"
 #include "db/guard.h"
@@ -70,10 +71,10 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
 static int open_db(
     struct postbag_admin *a, const struct postbag_admin_config *c)
 {
-    int err = c->port->boot_id(c->port->ctx, a->boot);
+    int err = postbag__boot_id(c->port, a->boot, &a->db.fault);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&a->db.fault, err, NO_BOOT_ID);
+        return err;
     err = postbag__db_open_backed(&a->db, c->port, c->db_path,
         (c->writable ? DB_WRITE : DB_READ) | POSTBAG__TRAITS(c), DB_FULL,
         c->busy_ms);

@@ -63,8 +63,7 @@ enum put_space postbag__admin_space_for_puts(struct postbag_admin *a);
  * returns that put's error. */
 POSTBAG_CHECK int postbag__admin_commit_puts(struct postbag_admin *a);
 
-/* postbag_admin_inbox_requeue, which also counts the commands that it leaves out.
- * `left_out` may be NULL. */
+/* postbag_admin_inbox_requeue, which also counts the commands that it leaves out. */
 POSTBAG_CHECK int postbag__admin_inbox_requeue(struct postbag_admin *a,
     const struct postbag_inbox_choice *which, int64_t *count_out,
     int64_t *left_out);

@@ -25,13 +25,16 @@ static int begin(struct postbag_admin *a,
     return postbag__begin(&a->db, DB_FULL);
 }
 
+static int is_named(const struct postbag_inbox_choice *which)
+{
+    return which->arrival != 0 || which->id != NULL;
+}
+
 static int end(struct postbag_admin *a,
     const struct postbag_inbox_choice *which, int err, int64_t count,
     int64_t *count_out)
 {
-    int is_named = which->arrival != 0 || which->id != NULL;
-
-    if (err == POSTBAG_OK && count == 0 && is_named)
+    if (err == POSTBAG_OK && count == 0 && is_named(which))
         err = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
             "there is no such command in a state that allows this");
     err = postbag__db_end(&a->db, err);
@@ -51,15 +54,21 @@ int postbag__admin_inbox_requeue(struct postbag_admin *a,
     if (err != POSTBAG_OK)
         return err;
     err = postbag__inbox_requeue(&a->db, &w, &count);
-    if (err == POSTBAG_OK && left_out != NULL)
+    if (err == POSTBAG_OK)
         err = postbag__inbox_count_once(&a->db, &w, left_out);
+    if (err == POSTBAG_OK && count == 0 && *left_out > 0 && is_named(&w))
+        err = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
+            "the command may run only once, and its sender may have refunded"
+            " it; send a new command");
     return end(a, &w, err, count, count_out);
 }
 
 int postbag_admin_inbox_requeue(struct postbag_admin *a,
     const struct postbag_inbox_choice *which, int64_t *count_out)
 {
-    return postbag__admin_inbox_requeue(a, which, count_out, NULL);
+    int64_t left_out;
+
+    return postbag__admin_inbox_requeue(a, which, count_out, &left_out);
 }
 
 int postbag_admin_inbox_discard(struct postbag_admin *a,

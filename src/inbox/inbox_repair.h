@@ -14,8 +14,8 @@
 /* The functions below set *count_out to the number of commands that they changed.
  * A count of zero is not an error. */
 
-/* Unless `which` names a command, this leaves out those that may run only once, since
- * their senders may have replaced or refunded them. */
+/* This leaves out the dead commands that may run only once, since their senders
+ * may have replaced or refunded them. */
 POSTBAG_CHECK int postbag__inbox_requeue(struct db *db,
     const struct postbag_inbox_choice *which, int64_t *count_out);
 /* Discards up to INBOX_DISCARD_ROWS commands, so that the transaction stays short. */

@@ -10,6 +10,7 @@
 #include "base/lesser.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "base/port_call.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
 #include "outbox/gauge.h"
@@ -62,9 +63,9 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     if (h->lock_path == NULL)
         return postbag__fail(&db->fault, POSTBAG_ENOMEM, "no memory");
     (void)snprintf(h->lock_path, size, "%s-housekeeper", postbag__db_path(db));
-    err = shared->port->boot_id(shared->port->ctx, h->boot);
+    err = postbag__boot_id(shared->port, h->boot, &db->fault);
     if (err != POSTBAG_OK)
-        return postbag__fail(&db->fault, err, NO_BOOT_ID);
+        return err;
     postbag__purger_rewind(&h->purger);
     err = postbag__disk_space_init(&h->space, db, shared);
     if (err == POSTBAG_OK)

@@ -3,6 +3,7 @@
 #include "outbox/gauge.h"
 
 #include "base/error.h"
+#include "base/port_call.h"
 #include "outbox/row.h"
 #include "schema/meta_keys.h"
 
@@ -56,11 +57,11 @@ int postbag__is_filling_up(struct room *room, int per_mille)
 int postbag__gauge_init(
     struct gauge *g, struct db *db, const struct postbag_port *port)
 {
-    int err = port->boot_id(port->ctx, g->boot);
+    int err = postbag__boot_id(port, g->boot, &db->fault);
 
     g->port = port;
     if (err != POSTBAG_OK)
-        return postbag__fail(&db->fault, err, "the port has no boot id");
+        return err;
     return postbag__room_init(&g->room, db, port);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/moment.h"
+#include "base/port_call.h"
 #include "db/db.h"
 #include "db/write_turn.h"
 
@@ -46,9 +47,9 @@ int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
         &l->locks, port, log, postbag__db_path(db), dest);
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "no memory");
-    err = port->boot_id(port->ctx, l->boot);
+    err = postbag__boot_id(port, l->boot, &db->fault);
     if (err != POSTBAG_OK)
-        return postbag__fail(&db->fault, err, NO_BOOT_ID);
+        return err;
     err = port->random(port->ctx, l->owner, sizeof(l->owner));
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "no random bytes");

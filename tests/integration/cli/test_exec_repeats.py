@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests what keeps a program from running again: interruptions in a row, a
-restore, and a requeue of all commands."""
+restore, and a requeue."""
 import contextlib
 import os
 import re
@@ -8,7 +8,7 @@ import sqlite3
 import unittest
 
 from consumer_case import ENGINE as LIMITED, ConsumerCase, section
-from harness import DEADLINE_S, wait_for
+from harness import DEADLINE_S, NOT_FOUND, wait_for
 
 ENGINE = re.sub(r"max_attempts = \d+\n", "", LIMITED)
 # The lines of the file `plan` say how each run ends.  A service manager's stop
@@ -66,13 +66,14 @@ class Repeats(ConsumerCase):
         self.assertNotIn("status:",
                          self.follow(["crash"] * 3, "max_attempts = 12"))
 
-    def test_requeue_of_all_leaves_one_attempt_out_and_says_so(self):
+    def test_requeue_leaves_one_attempt_out_and_says_so(self):
         self.follow(["fail"], "max_attempts = 1")
         self.assertRegex(self.ok("inbox", "requeue", self.db, "--all"),
                          r"^0 requeued\n1 left out: ")
-        self.assertEqual(self.ok("inbox", "requeue", self.db, "--id", "1"),
-                         "1 requeued\n")
-        self.wait_for_inbox("state", ("done",))
+        for flag in "--id", "--arrival":
+            self.refused(NOT_FOUND, "send a new command",
+                         "inbox", "requeue", self.db, flag, "1")
+        self.wait_for_inbox("state", ("dead",))
 
     def test_restore_does_not_repeat_the_only_attempt(self):
         self.begin([], "max_attempts = 1")

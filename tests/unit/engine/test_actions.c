@@ -4,6 +4,7 @@
  * going back to a copy of the database from the middle of an attempt. */
 #include "command_fixture.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -450,6 +451,64 @@ CASE(test_long_action_is_healthy_and_delays_no_expiry)
     assert_int_equal(survey().running_actions, 0);
 }
 
+static int64_t count_alarming(void)
+{
+    const struct postbag_database found = survey();
+
+    return found.inbox_dead - found.inbox_answered;
+}
+
+static void take_a_minute(struct engine_fixture *d)
+{
+    d->sim.wall_ms += 60000;
+    step_ms(d, 60000);
+    assert_int_equal(count_alarming(), 0);
+}
+
+static void send_three_doses(struct engine_fixture *d, char first_id)
+{
+    for (char id[] = {first_id, '\0'}; id[0] < first_id + 3; id[0]++)
+        send_dose(d, id, 30);
+}
+
+/* Only the last three commands expire while nothing is at work. */
+static void expect_alarm_only_if_idle(struct engine_fixture *d)
+{
+    mock.meanwhile = take_a_minute;
+    settle(d);
+    assert_string_equal(told(d, "4"), "expired");
+    assert_int_equal(count_alarming(), 0);
+    send_three_doses(d, '5');
+    d->sim.wall_ms += 60000;
+    step_ms(d, 60000);
+    settle(d);
+    assert_string_equal(told(d, "7"), "expired");
+    assert_true(count_alarming() >= 3);
+}
+
+CASE(test_commands_that_expire_behind_a_busy_action_raise_no_alarm)
+{
+    start(d);
+    send_dose(d, "1", 600);
+    send_three_doses(d, '2');
+    claim_all(d);
+    expect_alarm_only_if_idle(d);
+}
+
+CASE(test_commands_that_expire_behind_a_busy_slow_part_raise_no_alarm)
+{
+    static const struct postbag_consumer_options yielding = {
+        .struct_size = sizeof(yielding), .yield_to_narrower = 1};
+
+    use_slow_part(1);
+    open_program(d);
+    assert_ok(postbag_on_options(d->p, "commands", &yielding));
+    step_ms(d, 2000);
+    send_dose(d, "1", 600);
+    send_three_doses(d, '2');
+    expect_alarm_only_if_idle(d);
+}
+
 /* ---- other consumers and programs ---- */
 
 CASE(test_only_the_action_answers)
@@ -707,8 +766,7 @@ CASE(test_discarded_action_is_not_denied)
 }
 
 /* `arrival` is the row of the action or slow part. */
-static void expect_requeue_only_by_name(
-    struct engine_fixture *d, int64_t arrival)
+static void expect_no_requeue(struct engine_fixture *d, int64_t arrival)
 {
     const struct postbag_inbox_choice named = {
         .struct_size = sizeof(named), .arrival = arrival};
@@ -721,20 +779,60 @@ static void expect_requeue_only_by_name(
     assert_int_equal(count, arrival - 1);
     settle(d);
     assert_int_equal(mock.runs, 1);
-    assert_ok(postbag_admin_inbox_requeue(admin, &named, &count));
+    assert_int_equal(
+        postbag_admin_inbox_requeue(admin, &named, &count), POSTBAG_ENOTFOUND);
     settle(d);
-    assert_int_equal(mock.runs, 2);
+    assert_int_equal(mock.runs, 1);
 }
 
-CASE(test_requeue_of_all_leaves_actions_out)
+CASE(test_requeue_leaves_actions_out)
 {
-    expect_requeue_only_by_name(d, 1);
+    expect_no_requeue(d, 1);
 }
 
-CASE(test_requeue_of_all_leaves_slow_parts_with_one_attempt_out)
+CASE(test_requeue_leaves_slow_parts_with_one_attempt_out)
 {
     use_slow_part(1);
-    expect_requeue_only_by_name(d, 2);
+    expect_no_requeue(d, 2);
+}
+
+/* ---- a lack of descriptors ---- */
+
+static int mock_boot_id(void *ctx, uint8_t out[16])
+{
+    (void)ctx;
+    memset(out, 0, 16);
+    errno = EMFILE;
+    return POSTBAG_EIO;
+}
+
+static int mock_wake_new(void *ctx, struct postbag_wake **out)
+{
+    (void)ctx, (void)out;
+    errno = EMFILE;
+    return POSTBAG_EIO;
+}
+
+static void expect_reason_for_failed_start(struct engine_fixture *d)
+{
+    int64_t next_us;
+
+    assert_int_equal(postbag_step(d->p, &next_us), POSTBAG_EIO);
+    assert_int_equal(times_logged(strerror(EMFILE)), 1);
+}
+
+CASE(test_unreadable_boot_id_is_reported_with_the_systems_reason)
+{
+    open_program(d);
+    d->sim.port.boot_id = mock_boot_id;
+    expect_reason_for_failed_start(d);
+}
+
+CASE(test_failed_wake_new_is_reported_with_the_systems_reason)
+{
+    open_program(d);
+    d->sim.port.wake_new = mock_wake_new;
+    expect_reason_for_failed_start(d);
 }
 
 /* ---- slow parts without options ---- */
