@@ -136,9 +136,9 @@ POSTBAG_CHECK int postbag__receipt_status(
  * cursor `confirmed` may then pass the row.  Returns about how many bytes were
  * written, 0 if the copy already exists, or an error. */
 POSTBAG_CHECK int postbag__receipt_owe(const struct dest *d, int64_t seq);
-/* These write and read the attempts of an owed row.  Unreadable attempts count as 0. */
-POSTBAG_CHECK int postbag__receipt_save_attempts(
-    const struct dest *d, int64_t seq, int64_t attempts);
+/* These raise and read the attempts of an owed row.  Unreadable attempts count as 0. */
+POSTBAG_CHECK int postbag__receipt_count_attempt(
+    const struct dest *d, int64_t seq);
 int64_t postbag__receipt_attempts(const struct dest *d, int64_t seq);
 /* Reads the message `seq` from outbox_owed, or from the log if it has no copy
  * there.  Returns 1, 0 if it is in neither, or an error. */

@@ -191,7 +191,9 @@ static int fetch_and_send(
     if (waits_for_key(s, t->lane, e) ||
         postbag__retain_must_wait(&s->flow.window, &row))
         return ATTEMPT_SKIPPED;
-    result = postbag__receipts_admit(&s->receipts, t->lane, &row);
+    if (!postbag__receipts_admit(&s->receipts, t->lane, &row))
+        return ATTEMPT_END_LANE;
+    result = postbag__receipts_await_time(&s->receipts, &row);
     if (result != ATTEMPT_PROCEED)
         return result;
     postbag__receipts_chain(&s->receipts, &row);
@@ -264,9 +266,10 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     int admission;
     int err;
 
-    if (!postbag__held_queue_may_send(&s->held))
+    if (!postbag__held_queue_may_send(&s->held) ||
+        !postbag__receipts_admit(&s->receipts, t->lane, row))
         return ATTEMPT_END_LANE;
-    admission = postbag__receipts_admit(&s->receipts, t->lane, row);
+    admission = postbag__receipts_await_time(&s->receipts, row);
     if (admission != ATTEMPT_PROCEED)
         return admission;
     admission = postbag__retry_admit_held(&s->retry, t, row, &is_alone);

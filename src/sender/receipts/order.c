@@ -74,13 +74,3 @@ void postbag__receipts_chain(struct receipts *r, struct row *row)
                         postbag__envelope_source(envelope, row->seq))
         row->predecessor = seq;
 }
-
-uint32_t postbag__receipts_stored_chain(
-    const struct receipts *r, const struct row *row)
-{
-    if (row->key == NULL || row->ttl_ms > 0 ||
-        postbag__receipt_was_taken_back(
-            &r->ctx->dest, row->priority, row->seq) == 1)
-        return 0;
-    return postbag__outbox_hash(row->key);
-}

@@ -13,7 +13,7 @@ static void summarize(struct unconfirmed_list *u, const struct receipt *row)
 {
     struct lane_receipts *lane = &u->lanes[row->lane];
 
-    u->unsaved += row->state >= RECEIPT_DONE || row->has_unsaved_resends;
+    u->unsaved += row->state >= RECEIPT_DONE || row->has_unsaved_attempt;
     if (row->state >= RECEIPT_DONE)
         return;
     lane->all += row->weight;

@@ -26,6 +26,9 @@ struct queued {
     /* The message's index in model.messages, or -1 for a request for a receipt. */
     int message;
     int64_t seq;
+    /* The predecessor's seq or 0, and its stream id. */
+    int64_t after;
+    char after_stream[33];
     /* For a request, its JSON payload. For a message, its stream id. */
     char text[BACKEND_TEXT];
 };

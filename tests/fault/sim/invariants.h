@@ -83,6 +83,8 @@ void S15_accounting(struct world *w);
 /* Checks at the end that the back end has received every message that no rule or
  * operator dropped, although the broker loses some after their PUBACK. */
 void R1_consumer_has_all(struct world *w);
+/* Checks that the back end, as it first stores m, has no later message of m's key. */
+void R3_key_is_stored_in_order(struct world *w, const struct message *m);
 
 /* ---- keep_s and crashing handlers ---- */
 

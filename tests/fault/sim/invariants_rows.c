@@ -23,12 +23,37 @@ void S5_same_bytes(
             number_of(w, m));
 }
 
+static uint32_t max_attempts(const struct world *w)
+{
+    return w->p.config.max_attempts != 0 ? w->p.config.max_attempts : 12;
+}
+
+static int is_older_of_key(const struct message *e, const struct message *m)
+{
+    return m->key != 0 && e->key == m->key && e->lane == m->lane &&
+           e->seq > 0 && e->seq < m->seq;
+}
+
+/* Returns 1 if the back end has twice denied an older message of m's key, and had not
+ * confirmed it for good at m's last send.  It may then have ignored m. */
+static int follows_a_loss(const struct world *w, const struct message *m)
+{
+    for (int i = 0; i < w->model.message_count; i++) {
+        const struct message *e = &w->model.messages[i];
+
+        if (is_older_of_key(e, m) && e->denials >= 2 &&
+            (e->confirmed_at == 0 || e->confirmed_at >= m->packet))
+            return 1;
+    }
+    return 0;
+}
+
 /* Checks that m is sent again only if something since its last send allows it,
  * such as a refusal, a lost connection, a crash or a takeover. */
 void S6_repeated_for_a_reason(struct world *w, const struct message *m)
 {
     if (m->last_process >= 0 && !m->may_repeat &&
-        m->last_disruption == w->disruptions)
+        m->last_disruption == w->disruptions && !follows_a_loss(w, m))
         violation(w, "S6_repeated_for_a_reason",
             "m%d is sent again without a reason", number_of(w, m));
 }
@@ -104,6 +129,26 @@ void S7_first_deliveries_ascend(struct world *w)
                 violation(w, "S7_first_deliveries_ascend",
                     "m%d arrived before m%d of its key", j, i);
         }
+}
+
+/* A death ends the order of the messages that were waiting for the dead one.  A message
+ * whose stored attempts are used up holds up no other. */
+void R3_key_is_stored_in_order(struct world *w, const struct message *m)
+{
+    struct model *b = &w->model;
+
+    if (m->is_consumed || m->was_dead || m->ttl_ms != 0 ||
+        m->published > max_attempts(w) + 1 || model_may_be_replaced(w, m))
+        return;
+    for (int i = 0; i < b->message_count; i++)
+        if (is_older_of_key(&b->messages[i], m) && b->messages[i].was_dead &&
+            b->messages[i].denials > 0)
+            return;
+    for (int i = 0; i < b->message_count; i++)
+        if (is_older_of_key(m, &b->messages[i]) && b->messages[i].is_consumed &&
+            b->messages[i].ttl_ms == 0)
+            violation(w, "R3_key_is_stored_in_order",
+                "m%d is stored after m%d of its key", number_of(w, m), i);
 }
 
 void S8_sent_by_the_owner(
@@ -267,11 +312,6 @@ void S9_released_stays_released(struct world *w)
             violation(w, "S9_released_stays_released",
                 "m%d is no longer dead, but its key had moved on", i);
     }
-}
-
-static uint32_t max_attempts(const struct world *w)
-{
-    return w->p.config.max_attempts != 0 ? w->p.config.max_attempts : 12;
 }
 
 static int is_a_reason(const struct world *w, const struct message *m,

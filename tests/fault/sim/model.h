@@ -92,6 +92,8 @@ struct message {
     /* What the back end has received and reported: */
     int is_consumed;
     unsigned denials; /* receipts that reported it as missing */
+    /* The number of packets so far when a receipt last confirmed it, or 0. */
+    uint64_t confirmed_at;
 
     /* Whether it was dead, and what an operator did with it: */
     int is_discarded, was_released, was_dead, is_requeued;

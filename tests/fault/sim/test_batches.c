@@ -38,6 +38,7 @@ static void tune_receipts(struct params *p, struct rng *l)
     p->config.receipt_topic = BACKEND_TOPIC;
     p->config.receipt_s = 1 + rng_below(l, 5);
     p->config.receipt_window = rng_chance(l, 500) ? 30 : 500;
+    p->checks_order = p->config.receipt_s != 1;
     p->pauses = p->config.receipt_s % 2 == 0 ? 300 : 0;
 }
 

@@ -22,6 +22,7 @@ static void tune_receipts(struct params *p, struct rng *l)
     p->config.receipt_topic = BACKEND_TOPIC;
     p->config.receipt_s = 1 + rng_below(l, 5);
     p->config.receipt_window = windows[rng_below(l, 3)];
+    p->checks_order = p->config.receipt_s != 1;
 }
 
 static void tune_liar(struct params *p, struct rng *l)

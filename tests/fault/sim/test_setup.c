@@ -115,6 +115,7 @@ static void tune_setup(struct params *p, struct rng *l)
     p->batch = rng_chance(l, 500) ? 4 : 16;
     p->max_commands = 40;
     p->loses = rng_chance(l, 500) ? 1 : 100;
+    p->checks_order = 1;
     p->pauses = rng_chance(l, 500) ? 0 : 200;
     p->restores = rng_below(l, 2);
     p->crashes = rng_chance(l, 500) ? 0 : 600;

@@ -56,6 +56,8 @@ struct params {
     /* If set, the back end is faulty: it even confirms messages that it has not
      * received. */
     int consumer_confirms_missing;
+    /* If set, the back end ignores a message whose predecessor it lacks. */
+    int checks_order;
     /* In how many steps of 1000 the back end is restored from an old backup. The
      * operator then asks for a resend, unless omits_resend is set. */
     unsigned restores;

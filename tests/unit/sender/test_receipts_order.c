@@ -345,15 +345,17 @@ CASE(test_key_on_a_dropped_topic_does_not_die_one_by_one)
         30);
 }
 
-CASE(test_gateway_that_sleeps_gives_up_a_message_that_holds_up_its_key)
+CASE(test_message_does_not_hold_up_the_key_of_a_sleeping_gateway_for_ever)
 {
     consumer.loses_payload = "1";
     put_many(b, 3, 1);
-    for (int wake = 0; wake < 14; wake++) {
+    for (int wake = 0; wake < 15; wake++) {
+        if (wake <= 12)
+            assert_int_equal(count_of("got"), 0);
         next_relay(b);
         serve_s(bench_up(b), 4);
     }
-    assert_string_equal(dead_payloads(b), "1");
+    assert_string_equal(dead_payloads(b), "");
     assert_string_equal(stored(), "2 3");
 }
 
