@@ -4,10 +4,9 @@
  * destination enforces it for every writer.  Forwarded messages are exempt, and so are
  * replies on the topics that reply_topics allows.
  *
- * Release 0.12.0 cannot remove the rule.  So the trigger acts only while the
- * destination has the epoch in the table outbox_prefix_rule, and that release ends
- * the rule by taking the lease.  The trigger is separate from the profile's, whose
- * text that release verifies.
+ * The trigger acts only while the destination has the epoch in the table
+ * outbox_prefix_rule, which each relay carries over.  That test stays, because release
+ * 0.13.0 verifies the trigger's text, and that of the profile's trigger.
  */
 #ifndef POSTBAG_SRC_OUTBOX_PREFIX_STORE_H
 #define POSTBAG_SRC_OUTBOX_PREFIX_STORE_H
