@@ -265,6 +265,7 @@ class Spare(Case):
         spare.shell.save("/etc/hosts", guide.HOSTS + "\n")
         self.shell.run("systemctl stop postbag-backend@main")
         spare.shell.run("systemctl restart postbag-backend@main")
+        spare.shell.until(READY, "200")  # Its trial has found no rival.
         self.put_readings()
         spare.crash()
         self.shell.run("systemctl start postbag-backend@main")
