@@ -226,7 +226,7 @@ class Resend(Case):
         put = "INSERT INTO outbox(topic, payload) VALUES ('other', 'x')"
         self.begin()
         self.start_consumer(self.mosquitto)
-        self.options = {"topic_prefixes": "gw/"}
+        self.options = {"topic_prefixes": "gw/", "reply_topics": "app/+"}
         self.take_over(rig.COMMAND, self.put)
         with self.assertRaisesRegex(sqlite3.IntegrityError, "topic_prefixes"):
             self.db.rows(put)

@@ -142,8 +142,8 @@ class Rename(test_command.Case):
 
     def test_unsent_message_or_kept_reply_alone_is_enough(self) -> None:
         self.db.rows("INSERT INTO inbox(consumer, id, topic, payload,"
-                     " content_hash, response_topic, received_ms) VALUES"
-                     " ('a', '1', 't', x'', zeroblob(32), 'gw/bench7/res/a', 0)")
+                     " content_hash, response_topic, received_ms) VALUES ('a',"
+                     " '1', 't', x'', zeroblob(32), 'gw/bench7/res/a', 0)")
         self.postbag("inbox", "done", self.db_path, "1", "-mx")
         self.assert_refused()
         self.db.rows("DELETE FROM inbox_reply")

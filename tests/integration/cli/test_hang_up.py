@@ -16,7 +16,7 @@ from harness import DEADLINE_S, ERROR, OK, POSTBAG, RelayCase, end, wait_for
 
 class HangUp(RelayCase):
     def read_port(self, data: bytes, *words: str) -> int:
-        """Hangs up once the command has read `data`.  Returns its exit code."""
+        """Hangs up once the command has read `data`; returns its exit code."""
         master, port = pty.openpty()
         self.addCleanup(os.close, port)
         tty.setraw(port)
@@ -42,7 +42,8 @@ class HangUp(RelayCase):
     def test_half_line_is_dropped(self) -> None:
         self.assertEqual(self.read_port(b"V 12800\nV 12", "put", self.db, "t",
                                         "--lines"), ERROR)
-        self.assertEqual(self.sql("SELECT payload FROM outbox"), [("V 12800",)])
+        self.assertEqual(self.sql("SELECT payload FROM outbox"),
+                         [("V 12800",)])
 
     def test_half_payload_is_dropped(self) -> None:
         self.assertEqual(self.read_port(b"V 12", "put", self.db, "t", "-"),
