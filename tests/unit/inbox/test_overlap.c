@@ -30,7 +30,8 @@ static int update_with_ids(struct postbag_transport *base,
 
         broker.unsubscribes += list[i].unsubscribe;
         list[i].reason = is_off ? broker.unsuback : broker.filters[n].answer;
-        if (list[i].reason == FORBIDDEN)
+        if (list[i].reason == FORBIDDEN ||
+            strcmp(list[i].filter, broker.filters[n].text) != 0)
             continue;
         broker.filters[n].is_subscribed = !is_off;
         broker.filters[n].id = ids != NULL ? ids[i] : 0;
@@ -178,6 +179,25 @@ CASE(test_copy_is_recognized_after_a_reconnect)
     step_ms(d, 3000);
     assert_ok(deliver_copy(d, 1));
     assert_int_equal(stored(d), 1);
+}
+
+CASE(test_command_for_a_former_filter_hides_no_equal_one)
+{
+    set_broker("a/+/c", "a/b/+");
+    start(d);
+    uint32_t former = broker.filters[0].id;
+    postbag_close(d->p);
+    d->destroyed = 0;
+    d->out = fake_transport_new();
+    d->out->destroyed = &d->destroyed;
+    d->c.transport = &d->out->base;
+    set_broker("+/b/c", "a/b/+");
+    start(d);
+    /* The first command waited in the session, and came only for the former filter. */
+    broker.filters[0].id = former;
+    assert_ok(deliver_copy(d, 0));
+    assert_ok(deliver_copy(d, 1));
+    assert_int_equal(stored(d), 2);
 }
 
 CASE(test_copy_is_not_acknowledged_while_its_original_waits_in_memory)
