@@ -548,7 +548,7 @@ CASE(test_rejection_of_an_action_does_not_yield_to_a_slow_part)
     assert_string_equal(serve(d, "1"), "rejected: no");
 }
 
-/* Release 0.12.0 would send the puller's rejection, if the copy had a response topic. */
+/* Whatever handles the copy later then cannot answer for the action. */
 CASE(test_unhandled_copy_of_a_begun_command_has_nowhere_to_reply)
 {
     open_program(d);
