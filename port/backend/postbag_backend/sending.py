@@ -8,8 +8,7 @@ import hashlib
 from datetime import UTC, datetime, timedelta
 
 from . import order
-from .model import Command, Error, Message
-from .protocol.command import check_lengths
+from .model import Command, Error, Message, check_lengths
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 MOST_AHEAD_MS = 5000  # of a gateway's clock

@@ -5,7 +5,7 @@ import re
 import time
 from datetime import UTC, datetime, timedelta
 
-from ..model import Error, Publish
+from ..model import Publish
 from . import structured
 from .topics import Topics
 
@@ -19,21 +19,9 @@ RESERVED = {"specversion", "id", "source", "type", "sequence", "partitionkey",
             "expirytime", "responsetopic", "correlationdata",
             "correlationdatahex"}
 MAX_HEADERS_LENGTH = 4096
-MAX_ID_LENGTH, MAX_TEXT_LENGTH = 63, 255  # in postbag_command
 # Brokers may disconnect for these characters, and paho refuses U+FEFF.
 NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
     chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
-
-
-def check_lengths(**texts: str | None) -> None:
-    """Raises Error for a text that its column in postbag_command refuses."""
-    for column, text in texts.items():
-        limit = MAX_ID_LENGTH if column == "id" else MAX_TEXT_LENGTH
-        if text == "":
-            raise Error(f"a command's {column} must not be empty")
-        if text and len(text) > limit:
-            raise Error(f"the command's {column} has {len(text)} characters,"
-                        f" and the limit is {limit}")
 
 
 def parse_headers(text: str | None) -> dict[str, str]:

@@ -9,9 +9,8 @@ from collections.abc import Iterable
 
 from ...db.database import Database, json_array
 from ...db.sqlite import Sqlite
-from ...model import Message
+from ...model import MAX_ID_LENGTH, Message
 from ...protocol import control, settings_document
-from ...protocol.command import MAX_ID_LENGTH
 from ...protocol.topics import Topics
 from ..triggers import Trigger
 from . import doubts, verdicts, withdrawals
