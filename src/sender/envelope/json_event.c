@@ -480,7 +480,7 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
         "   'timequality', iif(max(key IN ('time', 'timequality')),"
         "    NULL, ?14),"
         "   'sequence', ?5, 'partitionkey', ?6, 'keyversion', ?7,"
-        "   '" SEQUENCE_AFTER "', iif(max(key = 'time'), ?15, ?16),"
+        "   '" SEQUENCE_AFTER "', ?15,"
         "   'datacontenttype', ?8, 'replay', json(?13),"
         "   'expirytime', ifnull(max(iif(key = 'expirytime', text, NULL)), ?9),"
         "   'responsetopic', max(iif(key = 'response_topic', text, NULL)),"
@@ -496,7 +496,7 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
         SQL_TEXT(expiry_of(row, a->put_ms, expiry)), SQL_TEXT(headers),
         SQL_INT(data.form), SQL_TEXT_N(data.bytes, data.len),
         SQL_TEXT(a->replay), SQL_TEXT(a->time_quality),
-        SQL_TEXT(a->sequence_after), SQL_TEXT(a->after_for_our_time));
+        SQL_TEXT(a->sequence_after));
     if (err == POSTBAG_OK)
         err = take_event(j, &s, out);
     postbag__finish(&s);

@@ -22,11 +22,10 @@ enum { AFTER_SIZE = 64 };
 /* The event attributes that Postbag sets.  A NULL attribute is omitted. */
 struct attributes {
     char id[37], when[RFC3339_SIZE], sequence[64], version[24],
-        after[AFTER_SIZE], own[AFTER_SIZE];
+        after[AFTER_SIZE];
     const char *source, *type, *key, *key_version, *replay;
     const char *time, *time_quality;
-    /* The second applies unless a header gives the time. */
-    const char *sequence_after, *after_for_our_time;
+    const char *sequence_after;
     int64_t put_ms; /* the value of `time`, or 0 */
 };
 

@@ -88,7 +88,8 @@ test("invalid values are refused with the argument's name", () => {
       [undefined], { a: new Date(NaN) }, () => {}, Promise.resolve(),
       new Float32Array(1), "x".repeat(70000)],
     id: [5, "42", Buffer.alloc(3)], keyVersion: [1.5, "1", 2 ** 53, 2n ** 63n],
-    headers: ["{}", new Map(), { a: {} }, { id: "x" }], priority: [4, "1"],
+    headers: ["{}", new Map(), { a: {} }, { id: "x" }, { sequenceafter: "1" }],
+    priority: [4, "1"],
     retain: ["no"], ttlMs: [0, 1.5], dest: ["nowhere"], contentType: [5],
     ttl_ms: [5],
   })) {

@@ -169,7 +169,8 @@ class Python(languages.Case):
                 topic=[5, "a/#", "", "a\0"], key=[5, b"k", "\ud800"],
                 payload=[None, {1}, float("nan"), {"a": b""}, "x" * 70000],
                 id=[5, "42", b"short"], key_version=[1.0, "1", 2**63, True],
-                headers=["{}", {"a": {}}, {"id": "x"}, {5: "x"}],
+                headers=["{}", {"a": {}}, {"id": "x"}, {5: "x"},
+                         {"sequenceafter": "1"}],
                 priority=[4, "1"], retain=["no"], ttl_ms=[0, 1.5],
                 dest=["nowhere"], content_type=[5]).items():
             for value in values:

@@ -329,6 +329,8 @@ CASE(test_invalid_message_is_refused_without_ending_the_transaction)
             {.topic = "t", .headers = "{\"a\":\"1\",\"partitionkey\":\"k\"}"}},
         {POSTBAG_EINVAL,
             "named id:", {.topic = "t", .headers = "{\"\\u0069d\":\"1\"}"}},
+        {POSTBAG_EINVAL, "named sequenceafter:",
+            {.topic = "t", .headers = "{\"sequenceafter\":\"1\"}"}},
         {POSTBAG_EINVAL, "two headers have the same name",
             {.topic = "t", .headers = "{\"a\":\"1\",\"a\":\"2\"}"}},
         {POSTBAG_EINVAL, "a header has a control character",

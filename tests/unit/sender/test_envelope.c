@@ -327,6 +327,24 @@ CASE(test_header_with_a_reserved_name_is_refused)
     assert_has(p->db.fault.text, "the name of one of our attributes");
 }
 
+CASE(test_header_names_a_predecessor_only_beside_a_foreign_sequence)
+{
+    static const char *const all[][2] = {
+        {"{\"sequenceafter\":\"7\"}", "xsequenceafter=7"},
+        {"{\"postbag.forwarded\":\"\",\"0:sequenceafter\":\"7\"}",
+            "xsequenceafter=7"},
+        {"{\"postbag.forwarded\":\"\",\"0:sequence\":\"s\","
+         "\"1:sequenceafter\":\"7\"}",
+            "sequence=s sequenceafter=7"}};
+
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
+    for (size_t i = 0; i < COUNT(all); i++) {
+        p->row.headers = all[i][0];
+        assert_ok(postbag__envelope_build(&p->e, &p->row, 5, &p->now, &p->f));
+        assert_has(properties(p), all[i][1]);
+    }
+}
+
 /*
  * A trigger rejects these headers at the INSERT. The relay must still check
  * them, because a writer may have dropped the trigger.

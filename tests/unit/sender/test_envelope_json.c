@@ -30,6 +30,14 @@ static const char *json(struct envelope_fixture *p, const char *path)
     return out;
 }
 
+CASE(test_no_header_becomes_the_member_sequenceafter)
+{
+    build_frame_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
+        "'t', '', '{\"sequenceafter\":\"7\",\"Sequence-After\":\"8\"}'");
+    assert_string_equal(json(p, "$.sequenceafter"), "none");
+    assert_string_equal(json(p, "$.xsequenceafter"), "text 7");
+}
+
 CASE(test_mqtt311_message_is_a_structured_cloud_event)
 {
     static const char *const all[][2] = {
