@@ -59,7 +59,8 @@ void postbag__receipts_chain(struct receipts *r, struct row *row)
 {
     const struct envelope *envelope = r->transmit->envelope;
 
-    row->is_chained = row->key != NULL && may_wait(r, row);
+    row->is_chained =
+        row->key != NULL && row->key[0] != '\0' && may_wait(r, row);
     row->may_be_dated =
         postbag__receipts_may_date_later(r, row) && may_wait(r, row);
     row->predecessor = 0;

@@ -41,9 +41,13 @@ static void tune_restores(struct params *p, struct rng *l)
     p->config.keep_s = keep_s[rng_below(l, 3)];
 }
 
+/* A restore takes only messages that the gateway still has, and the unconfirmed ones among
+ * them come back anyway.  So the gateway must keep confirmed ones. */
 static void tune_restores_alone(struct params *p, struct rng *l)
 {
     tune_restores(p, l);
+    p->config.keep_s = 3600;
+    p->loses = 1;
     p->omits_resend = 1;
 }
 

@@ -110,6 +110,15 @@ CASE(test_ttl_or_no_receipt_takes_no_part)
     assert_string_equal(named(), "0 - - 1");
 }
 
+CASE(test_empty_key_takes_no_part)
+{
+    bench_up(b);
+    relay_put_key(&b->r, "t", "");
+    relay_put_key(&b->r, "t", "");
+    serve_s(&b->r, 2);
+    assert_string_equal(named(), "- -");
+}
+
 CASE(test_gateway_without_receipts_names_nothing)
 {
     b->r.options.receipt_topic = NULL;
