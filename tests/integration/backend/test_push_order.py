@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests what `postbag-backend push` posts next, and when it gives up."""
+import itertools
 import json
 import logging
 import random
@@ -440,6 +441,55 @@ class Keys(Case):
                     self.assertEqual(self.dead(), [20])
                     self.assertEqual(len(self.accepted), len(numbers) - 1)
                     self.assert_in_order()
+
+    def test_only_key_goes_on_after_a_run_of_bad_messages(self):
+        numbers = range(0, 100, 10)
+        for failure, count, seconds in (
+                (REFUSED, 5, 300), (BROKEN, 2, 1300), (BUSY, 1, 700),
+                (TIMEOUT, 1, 3200), (TIMEOUT, 2, 6400)):
+            with self.subTest(failure.reason, count=count):
+                self.restart(1)
+                self.store_keyed(numbers)
+                self.refuse(numbers[:count], failure)
+                self.run_for(seconds, poll_s=5)
+                self.assertEqual(self.dead(), list(numbers[:count]))
+                self.assertEqual(self.accepted, list(numbers[count:]))
+
+    def test_key_goes_on_after_a_message_whose_failure_keeps_changing(self):
+        failures = itertools.cycle((BROKEN, BUSY))
+        self.judge = lambda numbers: numbers == [0] and next(failures)
+        self.store_keyed([0, 10, 20])
+        self.run_for(700, poll_s=5)
+        self.assertEqual((self.dead(), self.accepted), ([0], [10, 20]))
+
+    def test_refused_messages_of_a_key_do_not_each_take_seconds(self):
+        numbers = range(0, 2000, 10)
+        bad = [each for each in numbers if each % 50 in (10, 20)]
+        for failure, case in self.cases(REFUSED):
+            with case:
+                self.store_keyed(numbers)
+                self.refuse(bad, failure)
+                self.run_for(90)
+                self.assertEqual(self.dead(), bad)
+                self.assertEqual(self.accepted,
+                                 [n for n in numbers if n not in bad])
+
+    def test_refusal_of_everything_after_a_dead_letter_makes_no_other(self):
+        self.store_keyed(numbers := range(0, 1000, 10))
+        self.refuse({0, *numbers[2:]})
+        self.run_for(1800, poll_s=5)
+        self.assertLess(len(self.calls), 300)
+        self.refuse([])
+        self.run_for(40)
+        self.assertEqual((self.dead(), self.accepted),
+                         ([0], list(numbers[1:])))
+
+    def test_end_of_a_retry_after_is_not_taken_for_a_bad_message(self):
+        self.judge = lambda _: self.now < 1500 and Failure(
+            "HTTP 429", True, 1500 - self.now if self.now > 700 else 30)
+        self.store_keyed([0, 10, 20])
+        self.run_for(1600, poll_s=5)
+        self.assertEqual((self.dead(), self.accepted), ([], [0, 10, 20]))
 
     def test_outage_makes_no_dead_letter_of_a_keyed_message(self):
         for failure, case in self.cases(REFUSED, BROKEN, BUSY, TIMEOUT, DOWN):

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Lets a gateway's messages pass a failing one, without changing the order
 within a key and priority."""
+from collections.abc import Iterator
+
 from ..protocol.sequence import Lane
 from . import queue
 from .channel import Channel
@@ -21,21 +23,14 @@ class Bypass:
         self.has_passed = False  # a message
         self._next = self._start
         self._failed: set[Lane | None] = set()
-        self._successor = 0  # the next number of the head's lane
 
     def pick(self) -> Entry | None:
         """The next message to post. After the last one, the failed lanes get
         another chance."""
-        page = 1
-        while entries := self._read(self._next, page):
-            for entry in entries:
-                self._next, lane = entry.number + 1, entry.lane
-                if not lane or (lane != self.lane
-                                and lane not in self._failed):
-                    return entry
-                if lane == self.lane and not self._successor:
-                    self._successor = entry.number
-            page = min(page * PAGE_FACTOR, LARGEST_PAGE)
+        for entry in self._read(self._next):
+            self._next, lane = entry.number + 1, entry.lane
+            if not lane or lane != self.lane and lane not in self._failed:
+                return entry
         if self._failed:
             self._next, self._failed = self._start, set()
         return None
@@ -48,13 +43,16 @@ class Bypass:
             self.has_passed = True
         return failure
 
-    def post_successor(self) -> bool:
-        """Returns whether the endpoint has accepted the next message of the
-        head's lane. The head must then never be posted again."""
-        entries = self._read(self._successor, 1) if self._successor else []
-        return (bool(entries) and entries[0].number == self._successor
-                and not self._channel.post(entries, is_retry=True))
+    def successors(self) -> Iterator[Entry]:
+        """The later messages of the head's lane, oldest first."""
+        assert self.lane
+        return (each for each in self._read(self._start)
+                if each.lane == self.lane)
 
-    def _read(self, start: int, limit: int) -> list[Entry]:
-        return self._channel.process.transact(
-            False, queue.oldest_of, self._gateway, start, queue.END, limit)
+    def _read(self, start: int) -> Iterator[Entry]:
+        page = 1
+        while entries := self._channel.process.transact(
+                False, queue.oldest_of, self._gateway, start, queue.END, page):
+            yield from entries
+            start = entries[-1].number + 1
+            page = min(page * PAGE_FACTOR, LARGEST_PAGE)

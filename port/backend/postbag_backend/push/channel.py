@@ -62,6 +62,7 @@ class Channel:
         # this is set, the endpoint may have an outage.
         self.trouble: str | None = None
         self.was_accepted = False  # the last request
+        self.spent_s = 0.0  # on the last failed request, with its Retry-After
         self.pause_s = 0.0  # after the last request; 0 unless it failed slowly
         self.slow_until = 0.0  # the end of the latest such pause
         self._unsent = 0  # requests in a row
@@ -90,9 +91,9 @@ class Channel:
         if failure.retry_after_s:
             self.process.wait(failure.retry_after_s,
                               f"{failure.reason}, with Retry-After")
-        spent_s = time.monotonic() - began
-        if spent_s >= SLOW_S or failure.is_timeout:
-            self.pause_s = min(PAUSE_FACTOR * spent_s, LONGEST_WAIT_S)
+        self.spent_s = time.monotonic() - began
+        if self.spent_s >= SLOW_S or failure.is_timeout:
+            self.pause_s = min(PAUSE_FACTOR * self.spent_s, LONGEST_WAIT_S)
             self.slow_until = time.monotonic() + self.pause_s
         return failure
 

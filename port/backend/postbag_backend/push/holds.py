@@ -12,9 +12,12 @@ messages of the gateway. If one is accepted, the head is postponed, so that the
 gateway can go on.
 
 A head that belongs to a lane is never postponed, because its successors must
-wait for it. The gateway's other messages *bypass* it instead.
+wait for it. The gateway's other messages *bypass* it instead. If it keeps
+failing, a *sweep* posts its successors in order. Once one is accepted, those
+before it must never be posted again, and so become dead letters.
 """
 import heapq
+import itertools
 import math
 import random
 import time
@@ -38,9 +41,12 @@ OUTAGE_PROBE_EVERY = 8
 PROBES = 4  # in a row, each up to REACH_FACTOR times farther than the last
 REACH_FACTOR = 4
 POSTPONED_PER_PROBE = 32  # limits the harm if the endpoint fails right then
-# If no other message proves that the endpoint works, a head's own successor is
-# tried after this time. The first is for a verdict.
-SHORT_PATIENCE_S, LONG_PATIENCE_S = 15, 600
+# A sweep follows after this time, of which the first is for a verdict. Sweeps
+# get little time, because an outage that ends during one causes dead letters.
+SHORT_PATIENCE_S, LONG_PATIENCE_S, SWEEP_SHARE = 15, 600, 0.01
+# A verdict that has ended the gateway's last head needs only so many attempts,
+# without waits. Otherwise a key with many bad messages would never catch up.
+QUICK_ATTEMPTS = 8
 NAMED = 5  # gateways in a warning
 
 
@@ -51,7 +57,10 @@ class Head:
     reason: str
     accepted: int  # Channel.accepted at its first or last counted failure
     bypass: Bypass
-    sacrifice_at: float  # from then on, it may die for its successor
+    since: float  # its first failure, for any reason
+    sweep_length: int = 1
+    failures: int = 1  # for this reason
+    is_dead: bool = False
     due: float = 0  # of its next attempt
     counted: int = 0
     count_at: float = 0  # an earlier failure does not count
@@ -76,10 +85,15 @@ class Hold:
     probes: int = 0  # to make before the head is posted again
     reach: int = 1  # of the next probe
     credit: int = 0  # heads that may be postponed for the last accepted probe
+    verdict: str | None = None  # that has ended its last head
 
     def was_overtaken(self, entry: Entry) -> bool:
         """Whether an accepted probe allows this entry to be postponed."""
         return self.credit > 0 and entry.number < self.last and not entry.lane
+
+
+def _patience_s(failure: Failure) -> float:
+    return SHORT_PATIENCE_S if failure.is_verdict else LONG_PATIENCE_S
 
 
 class Holds:
@@ -93,6 +107,7 @@ class Holds:
         self._gap = 0.0, 0.0  # when it began, and its length
         self._turns = 0
         self._soon_until = 0.0
+        self._sweep_at = 0.0  # of any gateway
 
     def add(self, entries: list[Entry], failure: Failure) -> None:
         """Holds the gateway of the first entry of a failed request."""
@@ -109,11 +124,8 @@ class Holds:
         self._wait(hold, 0 if self._is_soon(failure) else backoff_s(1))
 
     def _new_head(self, entry: Entry, failure: Failure) -> Head:
-        patience_s = (math.inf if failure.is_outage else SHORT_PATIENCE_S
-                      if failure.is_verdict else LONG_PATIENCE_S)
         return Head(entry.number, failure.reason, self._channel.accepted,
-                    Bypass(self._channel, entry),
-                    time.monotonic() + patience_s)
+                    Bypass(self._channel, entry), time.monotonic())
 
     def describe(self) -> str | None:
         """Names the gateways that keep failing while others are accepted, the
@@ -218,11 +230,16 @@ class Holds:
         wait_s = min(self._count(hold, entry, failure),
                      backoff_s(hold.failures))
         head = hold.head
-        if (time.monotonic() > head.sacrifice_at and not self._channel.pause_s
-                and head.bypass.post_successor()):
-            self._channel.dead_letter(entry, failure.reason)
-            self._note_progress(hold)
-            return None
+        if head.bypass.lane and not head.is_dead:
+            is_known = (failure.reason == hold.verdict
+                        and not self._channel.pause_s)
+            if is_known and head.failures < QUICK_ATTEMPTS:
+                self._wait(hold, 0)
+                return failure
+            if self._sweep(hold, entry, failure,
+                           is_known and head.failures == QUICK_ATTEMPTS):
+                self._note_progress(hold)
+                return None
         if head.bypass.lane and head.bypass.has_passed:
             hold.probes = PROBES
         elif failure.is_outage:
@@ -244,8 +261,11 @@ class Holds:
         the last. Returns the time until a further failure counts."""
         channel, head, now = self._channel, hold.head, time.monotonic()
         if (entry.number, failure.reason) != (head.number, head.reason):
-            hold.head = self._new_head(entry, failure)
+            hold.head = new = self._new_head(entry, failure)
+            if entry.number == head.number:
+                new.since, new.sweep_length = head.since, head.sweep_length
             return math.inf
+        head.failures += 1
         others_pass = channel.accepted > head.accepted and not channel.trouble
         if hold.failures < SUSPECT_AFTER or now < head.count_at or not (
                 others_pass or head.counted and failure.is_verdict):
@@ -254,9 +274,43 @@ class Holds:
         if wait_s := next_wait_s(head.counted, failure):
             head.count_at = now + wait_s
             return wait_s if failure.is_verdict else math.inf
-        channel.dead_letter(entry, failure.reason)
-        hold.streak, head.sacrifice_at = None, math.inf
+        self._give_up(hold, entry, failure)
         return FIRST_WAIT_S
+
+    def _give_up(self, hold: Hold, entry: Entry, failure: Failure) -> None:
+        self._channel.dead_letter(entry, failure.reason)
+        hold.streak, hold.head.is_dead = None, True
+        hold.verdict = failure.reason if failure.is_verdict else None
+
+    def _sweep(self, hold: Hold, entry: Entry, failure: Failure,
+               is_quick: bool) -> bool:
+        """Sweeps if that is due. Returns whether a successor was accepted."""
+        head, channel, began = hold.head, self._channel, time.monotonic()
+
+        def has_lasted(failure: Failure) -> bool:
+            return is_quick and failure.is_verdict or began - head.since > max(
+                _patience_s(failure), channel.spent_s / SWEEP_SHARE)
+
+        if not has_lasted(failure) or began < self._sweep_at and not is_quick:
+            return False
+        length = POSTPONED_PER_PROBE if is_quick else head.sweep_length
+        refused, posts = [(entry, failure)], 0
+        for posts, later in enumerate(
+                itertools.islice(head.bypass.successors(), length), 1):
+            if not (again := channel.post([later], is_retry=True)):
+                for each in refused:
+                    self._give_up(hold, *each)
+                break
+            if not has_lasted(again):
+                break
+            refused.append((later, again))
+        if len(refused) > length:
+            head.sweep_length = 2 * length
+        now = time.monotonic()
+        self._sweep_at = now + (
+            _patience_s(failure) if head.is_dead else max(
+                posts * _patience_s(failure), (now - began) / SWEEP_SHARE))
+        return head.is_dead
 
     def _probe(self, hold: Hold,
                failure: Failure | None = None) -> Failure | None:
