@@ -10,6 +10,7 @@ import os
 import random
 import tempfile
 import unittest
+from dataclasses import replace
 from unittest import mock
 
 import backend
@@ -19,7 +20,7 @@ from postbag_backend.db.database import Unavailable
 from postbag_backend.model import Message, Publish
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
-from postbag_backend.store import dead, postponed
+from postbag_backend.store import consumers, dead, postponed
 from postbag_backend.worker import prune
 from postbag_backend.worker.intake import Intake
 from postbag_backend.worker.writer import Writer
@@ -82,6 +83,15 @@ class Rules(Tables):
         self.send(keyed(3, 2), keyed(2, 1), keyed(3, 2))
         self.assertEqual(self.applied(), [4, 1, 2, 3])
         self.assertEqual(self.send(question([1, 9])), [[[1, 4]]])
+
+    def test_new_consumer_takes_a_retained_value_from_before_its_time(
+            self) -> None:
+        consumers.register(self.db, self.worker.writer.consumer)
+        self.send(*(replace(keyed(seq, 1, time=time), retained=True)
+                    for seq, time in ((2, "2999-01-01T00:00:00Z"),
+                                      (3, "2024-06-01T00:00:00Z"))),
+                  keyed(4, 1, time="2024-06-01T00:00:00Z"))
+        self.assertEqual(self.applied(), [3])
 
     def test_each_event_of_a_batch_is_checked(self) -> None:
         events = [structured(each) for each in (

@@ -27,10 +27,20 @@ def sift(db: Database, known: Known, group: list[Arrival],
     kept = []
     for arrival, needed, place, is_duplicate in zip(group, named, places,
                                                     is_stored):
-        if needed in received or is_duplicate:
+        if needed in received or is_duplicate or _predates(db, arrival,
+                                                           consumer):
             received.add(place)
             kept.append(arrival)
     return kept
+
+
+def _predates(db: Database, arrival: Arrival, consumer: str) -> bool:
+    """Whether this is a retained value from before the consumer began. Its
+    predecessor has gone to others, and nobody will resend either."""
+    time = None if arrival.live else arrival.message.time
+    return time is not None and bool(db.run(
+        "SELECT 1 FROM postbag_consumer WHERE name = ? AND started_ms > ?",
+        consumer, int(time.timestamp() * 1000)))
 
 
 def _not_before(named: list[sequence.Place | None],
