@@ -131,14 +131,13 @@ void S7_first_deliveries_ascend(struct world *w)
         }
 }
 
-/* A death ends the order of the messages that were waiting for the dead one.  A message
- * whose stored attempts are used up holds up no other. */
+/* A death ends the order of the messages that were waiting for the dead one. */
 void R3_key_is_stored_in_order(struct world *w, const struct message *m)
 {
     struct model *b = &w->model;
 
     if (m->is_consumed || m->was_dead || m->ttl_ms != 0 ||
-        m->published > max_attempts(w) + 1 || model_may_be_replaced(w, m))
+        model_may_be_replaced(w, m))
         return;
     for (int i = 0; i < b->message_count; i++)
         if (is_older_of_key(&b->messages[i], m) && b->messages[i].was_dead &&
@@ -319,8 +318,10 @@ static int is_a_reason(const struct world *w, const struct message *m,
 {
     uint32_t most = max_attempts(w);
 
+    /* After a restart, the refusals of a keyed message count as attempts too. */
     if (is_like(error, "no receipt"))
-        return m->denials >= 2 * (most + 1);
+        return m->denials + (m->key != 0 ? 2 * m->refused : 0) >=
+               2 * (most + 1);
     if (is_like(error, "refused: payload format invalid"))
         return m->is_refused_permanently;
     if (is_like(error, "refused:"))

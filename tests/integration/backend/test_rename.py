@@ -79,7 +79,7 @@ class Rename(test_command.Case):
         self.set_acl("\n".join(re.findall(r"(?m)^ +((?:user|topic) .*)",
                                           advice)) + "\n")
         self.start_worker()
-        flag, = re.findall(r"--name \w+ --offline", advice)
+        flag, = re.findall(r"--name \w+ --offline --remote", advice)
         self.set_up("--username=gw1", *flag.split())
         requeue, once = re.findall(r"(?m)^    postbag (.*)", advice)
         self.postbag(*shlex.split(requeue))

@@ -86,7 +86,34 @@ CASE(test_short_drain_on_a_slow_link_causes_no_resend)
     assert_false(row->is_ignored);
 }
 
+CASE(test_message_asks_again_after_slow_answers)
+{
+    (void)d;
+    world.up_ms = world.down_ms = 3000;
+    start_relay();
+    live_ms(100000);
+    world.up_ms = world.down_ms = 100;
+    const struct dated *alarm = put_as(BY_C, "t", 1);
+
+    live_ms(1000);
+    assert_dated(alarm, 1);
+}
+
 /* ---- it stays away ---- */
+
+CASE(test_raw_alarm_does_not_wait_for_another_priority)
+{
+    (void)d;
+    start_without_back_end();
+    const struct dated *event = put_as(BY_C, "t", 1);
+
+    live_ms(TICK_MS);
+    const struct dated *raw = put_as(BY_C, "raw", 3);
+
+    live_ms(TICK_MS);
+    assert_int_equal(event->sends, 0);
+    assert_int_equal(raw->sends, 1);
+}
 
 CASE(test_waits_and_questions_get_rare_while_the_back_end_is_away)
 {

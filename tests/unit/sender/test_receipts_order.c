@@ -293,6 +293,7 @@ CASE(test_busy_key_recovers_from_one_loss)
         relay_run_ms(&b->r, 100);
         if (consumer.pending_request[0] != '\0')
             consumer_answer(&b->r);
+        relay_step(&b->r);
         for (; settled < sent; settled++)
             fake_settle(out, settled, 0);
         if (count_of("wire WHERE payload = '5'") > 0)
@@ -307,12 +308,16 @@ CASE(test_server_that_checks_no_order_gets_only_the_lost_message_again)
     bench_up(b);
     consumer.ignores_order = 1;
     lose(b, "a");
-    for (int i = 0; i < 20; i++) {
+    /* Each answer finds a row that its question did not list. */
+    for (int i = 0; i < 40; i++) {
+        relay_run_ms(&b->r, 250);
         put(b, "later");
-        serve_s(&b->r, 1);
+        relay_run_ms(&b->r, 10);
+        if (consumer.pending_request[0] != '\0')
+            consumer_answer(&b->r);
     }
     assert_int_equal(count_of("got WHERE payload = 'a'"), 1);
-    assert_int_equal(count_of("wire"), 22);
+    assert_int_equal(count_of("wire"), 42);
 }
 
 /* ---- a message that never arrives ---- */
@@ -328,6 +333,20 @@ CASE(test_waiting_uses_no_attempt_and_few_sends)
     assert_string_equal(stored(), "2 3 4");
     assert_int_equal(count_of("wire WHERE payload = '1'"), 6);
     assert_int_equal(count_of("wire WHERE payload = '4'"), 3);
+}
+
+CASE(test_resend_behind_a_predecessor_leaves_the_only_attempt)
+{
+    b->r.options.max_attempts = 1;
+    bench_up(b);
+    lose(b, "a");
+    consumer.loses_payload = "b";
+    put(b, "b");
+    while (count_of("wire WHERE payload = 'b'") < 2)
+        serve_s(&b->r, 1);
+    consumer.loses_payload = NULL;
+    serve_s(&b->r, 20);
+    assert_string_equal(stored(), "a b");
 }
 
 CASE(test_waiting_messages_do_not_stop_other_keys)
@@ -356,16 +375,16 @@ CASE(test_key_on_a_dropped_topic_does_not_die_one_by_one)
 
 CASE(test_message_does_not_hold_up_the_key_of_a_sleeping_gateway_for_ever)
 {
-    consumer.loses_payload = "1";
-    put_many(b, 3, 1);
+    consumer.loses_payload = "[12]";
+    put_many(b, 4, 1);
     for (int wake = 0; wake < 15; wake++) {
         if (wake <= 12)
             assert_int_equal(count_of("got"), 0);
         next_relay(b);
         serve_s(bench_up(b), 4);
     }
-    assert_string_equal(dead_payloads(b), "");
-    assert_string_equal(stored(), "2 3");
+    assert_string_equal(dead_payloads(b), "1");
+    assert_string_equal(stored(), "3 4");
 }
 
 int main(void)
