@@ -99,6 +99,23 @@ CASE(test_message_asks_again_after_slow_answers)
     assert_dated(alarm, 1);
 }
 
+CASE(test_slow_link_has_only_the_wait_of_the_connect)
+{
+    (void)d;
+    world.up_ms = world.down_ms = 3000;
+    start_relay();
+    (void)put_as(BY_C, "t", 0);
+    (void)put_as(BY_C, "t", 1);
+    live_ms(10500);
+    for (int i = 0; i < 60; i++) {
+        const struct dated *row = put_as(BY_C, "t", i % 2);
+
+        live_ms(TICK_MS);
+        assert_int_equal(row->sends, 1);
+        live_ms(5000);
+    }
+}
+
 /* ---- it stays away ---- */
 
 CASE(test_raw_alarm_does_not_wait_for_another_priority)
