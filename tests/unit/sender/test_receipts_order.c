@@ -380,7 +380,8 @@ CASE(test_message_does_not_hold_up_the_key_of_a_sleeping_gateway_for_ever)
     for (int wake = 0; wake < 15; wake++) {
         if (wake <= 12)
             assert_int_equal(count_of("got"), 0);
-        next_relay(b);
+        if (wake > 0)
+            next_relay(b);
         serve_s(bench_up(b), 4);
     }
     assert_string_equal(dead_payloads(b), "1");
