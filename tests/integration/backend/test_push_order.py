@@ -455,6 +455,18 @@ class Keys(Case):
                 self.assertEqual(self.dead(), list(numbers[:count]))
                 self.assertEqual(self.accepted, list(numbers[count:]))
 
+    def test_key_goes_on_behind_another_key_that_is_refused_entirely(self):
+        for bad, good in (([0, 4], [14, 24]), ([0, 4, 10, 20], [14, 24]),
+                          ([0, 4, 5], [14, 15])):
+            for failure, seconds in (REFUSED, 200), (BROKEN, 9000):
+                with self.subTest(failure.reason, bad=bad):
+                    self.restart(1)
+                    self.store_keyed(sorted(bad + good))
+                    self.refuse(bad, failure)
+                    self.run_for(seconds, poll_s=5)
+                    self.assertEqual(self.accepted, good)
+                    self.assertIn(4, self.dead())
+
     def test_key_goes_on_after_a_message_whose_failure_keeps_changing(self):
         failures = itertools.cycle((BROKEN, BUSY))
         self.judge = lambda numbers: numbers == [0] and next(failures)

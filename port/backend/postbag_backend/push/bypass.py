@@ -43,11 +43,11 @@ class Bypass:
             self.has_passed = True
         return failure
 
-    def successors(self) -> Iterator[Entry]:
-        """The later messages of the head's lane, oldest first."""
+    def successors(self, of_any_lane: bool) -> Iterator[Entry]:
+        """The later messages of the head's lane or of any, oldest first."""
         assert self.lane
         return (each for each in self._read(self._start)
-                if each.lane == self.lane)
+                if each.lane == self.lane or of_any_lane and each.lane)
 
     def _read(self, start: int) -> Iterator[Entry]:
         page = 1

@@ -14,7 +14,9 @@ gateway can go on.
 A head that belongs to a lane is never postponed, because its successors must
 wait for it. The gateway's other messages *bypass* it instead. If it keeps
 failing, a *sweep* posts its successors in order. Once one is accepted, those
-before it must never be posted again, and so become dead letters.
+before it in its lane must never be posted again, and so become dead letters.
+While the endpoint accepts nothing, a sweep takes in the other lanes too, since
+each may wait behind a bad message of its own.
 """
 import heapq
 import itertools
@@ -58,6 +60,7 @@ class Head:
     accepted: int  # Channel.accepted at its first or last counted failure
     bypass: Bypass
     since: float  # its first failure, for any reason
+    swept: int  # Channel.accepted at that failure, or before the last sweep
     sweep_length: int = 1
     failures: int = 1  # for this reason
     is_dead: bool = False
@@ -124,8 +127,9 @@ class Holds:
         self._wait(hold, 0 if self._is_soon(failure) else backoff_s(1))
 
     def _new_head(self, entry: Entry, failure: Failure) -> Head:
-        return Head(entry.number, failure.reason, self._channel.accepted,
-                    Bypass(self._channel, entry), time.monotonic())
+        accepted = self._channel.accepted
+        return Head(entry.number, failure.reason, accepted,
+                    Bypass(self._channel, entry), time.monotonic(), accepted)
 
     def describe(self) -> str | None:
         """Names the gateways that keep failing while others are accepted, the
@@ -264,6 +268,7 @@ class Holds:
             hold.head = new = self._new_head(entry, failure)
             if entry.number == head.number:
                 new.since, new.sweep_length = head.since, head.sweep_length
+                new.swept = head.swept
             return math.inf
         head.failures += 1
         others_pass = channel.accepted > head.accepted and not channel.trouble
@@ -279,12 +284,13 @@ class Holds:
 
     def _give_up(self, hold: Hold, entry: Entry, failure: Failure) -> None:
         self._channel.dead_letter(entry, failure.reason)
-        hold.streak, hold.head.is_dead = None, True
+        hold.streak = None
+        hold.head.is_dead |= entry.number == hold.head.number
         hold.verdict = failure.reason if failure.is_verdict else None
 
     def _sweep(self, hold: Hold, entry: Entry, failure: Failure,
                is_quick: bool) -> bool:
-        """Sweeps if that is due. Returns whether a successor was accepted."""
+        """Sweeps if that is due. Returns whether the head is dead."""
         head, channel, began = hold.head, self._channel, time.monotonic()
 
         def has_lasted(failure: Failure) -> bool:
@@ -295,11 +301,14 @@ class Holds:
             return False
         length = POSTPONED_PER_PROBE if is_quick else head.sweep_length
         refused, posts = [(entry, failure)], 0
-        for posts, later in enumerate(
-                itertools.islice(head.bypass.successors(), length), 1):
+        successors = head.bypass.successors(
+            not is_quick and channel.accepted == head.swept)
+        head.swept = channel.accepted
+        for posts, later in enumerate(itertools.islice(successors, length), 1):
             if not (again := channel.post([later], is_retry=True)):
-                for each in refused:
-                    self._give_up(hold, *each)
+                for each, cause in refused:
+                    if each.lane == later.lane:
+                        self._give_up(hold, each, cause)
                 break
             if not has_lasted(again):
                 break
