@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Tests what `postbag-backend push` posts next, and when it gives up."""
+import contextlib
 import itertools
 import json
 import logging
 import random
+import tempfile
 import unittest
 from unittest import mock
 
@@ -35,6 +37,9 @@ class Case(unittest.TestCase):
     of one request, and returns a Failure to refuse them."""
 
     def setUp(self):
+        # The seal is a file, even for a database in memory.
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(contextlib.chdir(folder))
         self.db, self.now = sqlite.Sqlite(":memory:"), 0.0
         self.addCleanup(self.db.close)
         self.enterContext(mock.patch("time.monotonic", lambda: self.now))
