@@ -93,6 +93,21 @@ class Rules(Tables):
                   keyed(4, 1, time="2024-06-01T00:00:00Z"))
         self.assertEqual(self.applied(), [3])
 
+    def test_doubtful_time_does_not_tell_the_age_of_a_retained_value(
+            self) -> None:
+        def send(seq: int, **more: str) -> None:
+            self.send(replace(keyed(seq, 1, **more), retained=True))
+
+        consumers.register(self.db, self.worker.writer.consumer)
+        send(2, timequality="unset")
+        send(3, timequality="unsynced", time="2999-01-01T00:00:00Z")
+        self.sql("UPDATE postbag_consumer SET started_ms = started_ms - ?",
+                 3_600_000)
+        send(4, timequality="unset")
+        send(5, timequality="unsynced", time="2024-06-01T00:00:00Z")
+        send(6, timequality="server", time="2024-06-01T00:00:00Z")
+        self.assertEqual(self.applied(), [2, 3, 6])
+
     def test_each_event_of_a_batch_is_checked(self) -> None:
         events = [structured(each) for each in (
             keyed(2, 1), keyed(3, key="b"), keyed(4, 2), keyed(5, 3, "b"))]

@@ -10,6 +10,8 @@ from ..protocol import sequence
 from . import ids, receipts
 from .gateways import Known
 
+NEW_MS = 10 * 60 * 1000  # a consumer has subscribed by this age
+
 
 def sift(db: Database, known: Known, group: list[Arrival],
          consumer: str) -> list[Arrival]:
@@ -36,11 +38,16 @@ def sift(db: Database, known: Known, group: list[Arrival],
 
 def _predates(db: Database, arrival: Arrival, consumer: str) -> bool:
     """Whether this is a retained value from before the consumer began. Its
-    predecessor has gone to others, and nobody will resend either."""
-    time = None if arrival.live else arrival.message.time
-    return time is not None and bool(db.run(
+    predecessor has gone to others, and nobody will resend either. Without
+    a true time, that is assumed only while the consumer is new."""
+    if arrival.live:
+        return False
+    time = arrival.message.time
+    is_true = arrival.message.time_quality in (None, "server")
+    return bool(db.run(
         "SELECT 1 FROM postbag_consumer WHERE name = ? AND started_ms > ?",
-        consumer, int(time.timestamp() * 1000)))
+        consumer, int(time.timestamp() * 1000) if time and is_true
+        else db.now_ms() - NEW_MS))
 
 
 def _not_before(named: list[sequence.Place | None],
