@@ -508,6 +508,50 @@ class Keys(Case):
         self.run_for(1600, poll_s=5)
         self.assertEqual((self.dead(), self.accepted), ([], [0, 10, 20]))
 
+    def test_long_outage_does_not_delay_the_next_dead_letter(self):
+        self.store_keyed(range(0, 1000, 10))
+        self.refuse(range(GOOD), BUSY)
+        self.run_for(5000, poll_s=5)
+        self.refuse([5000])
+        self.run_for(600, poll_s=5)
+        self.store_keyed([5000, 5010])
+        self.run_for(40)
+        self.assertEqual((self.dead(), self.accepted[-1]), ([5000], 5010))
+
+    def test_one_failure_of_a_returning_endpoint_makes_no_dead_letter(self):
+        failures = [BROKEN, BROKEN]
+        self.judge = lambda _: failures and (
+            DOWN if len(failures) == 1 and self.now < 1200 else failures.pop())
+        self.store_keyed([0, 10, 20])
+        self.run_for(1300, poll_s=5)
+        self.assertEqual((self.dead(), self.accepted), ([], [0, 10, 20]))
+
+    def test_rate_limit_makes_no_dead_letter_behind_a_bad_message(self):
+        numbers = range(0, 100, 10)
+        for period_s, failure in (2, BUSY), (1, Failure("HTTP 429", True, 1)):
+            with self.subTest(failure.reason):
+                self.restart(1)
+                self.store_keyed(numbers)
+                self.refuse([0])
+                self.limit_rate(period_s, failure)
+                self.run_for(1000, poll_s=1)
+                self.assertEqual((self.dead(), self.accepted),
+                                 ([0], list(numbers[1:])))
+
+    def test_key_that_is_refused_entirely_builds_no_backlog(self):
+        for failure, case in self.cases(REFUSED):
+            with case:
+                self.refuse(bad := range(0, 2000, 10), failure)
+                for number in bad:
+                    self.store_keyed([number, number + 4])
+                    self.run_for(1, poll_s=0.25)
+                self.store_keyed([2000])
+                self.run_for(60)
+                self.assertEqual(self.dead(), list(bad))
+                self.assertCountEqual(self.accepted,
+                                      [*range(4, 2000, 10), 2000])
+                self.assert_in_order()
+
     def test_outage_makes_no_dead_letter_of_a_keyed_message(self):
         for failure, case in self.cases(REFUSED, BROKEN, BUSY, TIMEOUT, DOWN):
             with case:

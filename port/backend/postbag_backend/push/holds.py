@@ -23,7 +23,7 @@ import itertools
 import math
 import random
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from . import queue
 from .bypass import Bypass
@@ -49,6 +49,7 @@ SHORT_PATIENCE_S, LONG_PATIENCE_S, SWEEP_SHARE = 15, 600, 0.01
 # A verdict that has ended the gateway's last head needs only so many attempts,
 # without waits. Otherwise a key with many bad messages would never catch up.
 QUICK_ATTEMPTS = 8
+RATE_LIMIT_WAITS_S = 1, 2  # before a sweep posts a successor again
 NAMED = 5  # gateways in a warning
 
 
@@ -89,6 +90,8 @@ class Hold:
     reach: int = 1  # of the next probe
     credit: int = 0  # heads that may be postponed for the last accepted probe
     verdict: str | None = None  # that has ended its last head
+    # Channel.accepted when a quick sweep got that verdict, by message number.
+    refused: dict[int, int] = field(default_factory=dict)
 
     def was_overtaken(self, entry: Entry) -> bool:
         """Whether an accepted probe allows this entry to be postponed."""
@@ -111,6 +114,7 @@ class Holds:
         self._turns = 0
         self._soon_until = 0.0
         self._sweep_at = 0.0  # of any gateway
+        self._rest = 0, 0.0  # a later time, while Channel.accepted is this
 
     def add(self, entries: list[Entry], failure: Failure) -> None:
         """Holds the gateway of the first entry of a failed request."""
@@ -237,7 +241,14 @@ class Holds:
         if head.bypass.lane and not head.is_dead:
             is_known = (failure.reason == hold.verdict
                         and not self._channel.pause_s)
+            # It was refused before and after the endpoint accepted another.
+            if is_known and self._channel.accepted > hold.refused.get(
+                    entry.number, math.inf):
+                self._give_up(hold, entry, failure)
+                self._note_progress(hold)
+                return None
             if is_known and head.failures < QUICK_ATTEMPTS:
+                hold.failures = 1  # these attempts do not lengthen the backoff
                 self._wait(hold, 0)
                 return failure
             if self._sweep(hold, entry, failure,
@@ -290,14 +301,14 @@ class Holds:
 
     def _sweep(self, hold: Hold, entry: Entry, failure: Failure,
                is_quick: bool) -> bool:
-        """Sweeps if that is due. Returns whether the head is dead."""
+        """Sweeps if that is due. Returns whether the head is gone."""
         head, channel, began = hold.head, self._channel, time.monotonic()
 
         def has_lasted(failure: Failure) -> bool:
             return is_quick and failure.is_verdict or began - head.since > max(
                 _patience_s(failure), channel.spent_s / SWEEP_SHARE)
 
-        if not has_lasted(failure) or began < self._sweep_at and not is_quick:
+        if not has_lasted(failure) or not (is_quick or self._may_sweep()):
             return False
         length = POSTPONED_PER_PROBE if is_quick else head.sweep_length
         refused, posts = [(entry, failure)], 0
@@ -305,7 +316,12 @@ class Holds:
             not is_quick and channel.accepted == head.swept)
         head.swept = channel.accepted
         for posts, later in enumerate(itertools.islice(successors, length), 1):
-            if not (again := channel.post([later], is_retry=True)):
+            if posts == 1 and not is_quick:
+                # A returning endpoint may fail only its first request.
+                if not channel.post([entry], is_retry=True):
+                    return True
+                began = time.monotonic()
+            if not (again := self._post_successor(later, failure)):
                 for each, cause in refused:
                     if each.lane == later.lane:
                         self._give_up(hold, each, cause)
@@ -315,11 +331,32 @@ class Holds:
             refused.append((later, again))
         if len(refused) > length:
             head.sweep_length = 2 * length
+        if is_quick and not head.is_dead:
+            hold.refused = {
+                number: accepted for number, accepted in hold.refused.items()
+                if number > entry.number} | {
+                each.number: channel.accepted for each, _ in refused}
         now = time.monotonic()
-        self._sweep_at = now + (
-            _patience_s(failure) if head.is_dead else max(
-                posts * _patience_s(failure), (now - began) / SWEEP_SHARE))
+        self._sweep_at = now + min(posts, 1) * _patience_s(failure)
+        self._rest = channel.accepted, 0 if head.is_dead else now + max(
+            posts * _patience_s(failure), (now - began) / SWEEP_SHARE)
         return head.is_dead
+
+    def _may_sweep(self) -> bool:
+        """The long rest after a long sweep ends with the outage."""
+        now, (accepted, until) = time.monotonic(), self._rest
+        return now >= self._sweep_at and (
+            now >= until or self._channel.accepted > accepted)
+
+    def _post_successor(self, entry: Entry, cause: Failure) -> Failure | None:
+        """Waits for a rate limit, which the head may just have used up."""
+        for wait_s in RATE_LIMIT_WAITS_S:
+            failure = self._channel.post([entry], is_retry=True)
+            if not (failure and failure.means_later
+                    and failure.reason != cause.reason):
+                return failure
+            self._channel.process.wait(wait_s, failure.reason)
+        return self._channel.post([entry], is_retry=True)
 
     def _probe(self, hold: Hold,
                failure: Failure | None = None) -> Failure | None:
