@@ -136,6 +136,9 @@ class Long(workers.Case):
                    self.worker(STORE, "--consumer=b", "--alone")]
         self.worker("--observe", url="backend.db")
         self.relay("a", self.mosquitto.uri(), [b"x"] * 300, RECEIPTS)
+        for count in 200, 400, 600:
+            rig.wait_for(lambda: self.count("effect") >= count,
+                         f"{count} effects", interval=0.5)
         self.wait_confirmed(300)
         self.assertEqual(self.count("effect"), 600)
         self.rows(300, "SELECT 1 FROM postbag_message")
