@@ -98,6 +98,11 @@ class Reader:
             elif re.match(r"mosquitto_sub .* & ", command):
                 self.until("cat broker.log", "Sending SUBACK")
 
+    def start_broker(self):
+        """Follows "Start a test broker", with which the guides begin."""
+        self.commands(pages.only_block(
+            "docs/getting-started.md", "## Start a test broker", "sh"))
+
     def save(self, name, text):
         path = os.path.join(self.folder, name)
         with open(path, "w", encoding="utf-8") as file:
