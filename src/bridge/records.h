@@ -35,8 +35,13 @@
  * A missing value record is harmless: the value is just sent again.  A wrong
  * one hides a change, or lets an old value replace a newer one.  A record
  * becomes wrong when a broker changes or loses a value without our seeing it.
- * It stays wrong until a replay shows the change.  docs/forwarding.md lists the
- * changes that no replay shows.
+ * It stays wrong until a replay shows the change.  The brokers can still differ
+ * afterwards in these cases:
+ * - Both sides changed the value at once, or during an outage.
+ * - We missed a deletion, as when our session had expired.
+ * - A broker crashed and returned to its last save.
+ * - A broker lost its data, and the link failed just as we reconnected.
+ * - The message lost RETAIN in a retry or resend, was refused, or expired.
  *
  * The number of records is limited: see enforce_limit in records.c.
  *

@@ -32,7 +32,13 @@ const char *postbag__sources_find(const struct sources *s, int64_t seq);
 /* ---- several destinations ----
  *
  * One server may get a message through several destinations.  So their relays share a
- * source unless the option is set. */
+ * source unless the option is set.  The default reply_topics still follow each relay's
+ * own client ID.
+ *
+ * Once one relay uses NAMELESS_SOURCE, the others follow at their next start, so a
+ * message that is sent around that switch can have two sources.  If only one
+ * destination is left, its relay returns to its own source at its next start, for new
+ * messages only. */
 
 /* Writes the source for a relay that has not set the option.  With one destination,
  * that is `own`.  With several, it is the source that is already in use, or else

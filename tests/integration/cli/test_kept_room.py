@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # ctest: prove TIMEOUT=1800
-"""A partition that is sized by docs/guides/disk.md keeps every message, and
+"""A partition that is sized by docs/storage.md keeps every message, and
 a full backlog fits beside the kept messages on any partition."""
 import contextlib
 import os
@@ -24,7 +24,7 @@ SPARE_BYTES = 23 * MB
 
 def guide_table():
     """Yields the page size, the message size and the bytes in the file."""
-    text = (ROOT / "docs/guides/disk.md").read_text("utf-8").replace(",", "")
+    text = (ROOT / "docs/storage.md").read_text("utf-8").replace(",", "")
     for size, large, small in re.findall(
             r"(?m)^\| (\d+) \| (\d+) \| \S+ \| (\d+) \|", text):
         if int(size) >= 500:  # Smaller messages take too long to send.
