@@ -102,7 +102,8 @@ struct postbag_transport_events {
         message from this connection.
 
         Check when your MQTT library sends the PUBACK.  libmosquitto may send it
-        before it calls `on_message`, and a crash then loses the command. */
+        before it calls `on_message`, and a crash then loses the command.  In its
+        threaded mode it sends it afterwards, but even if this callback has failed. */
     int (*arrived)(
         void *ctx, uint32_t generation, const struct postbag_frame *f);
     /** Report this when the broker has granted every filter of a `subscribe`

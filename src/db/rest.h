@@ -10,6 +10,9 @@
  * The seconds are those since boot, so the loops of all threads and processes rest
  * together.  Otherwise one loop would fill the gap that another has left.  A fast
  * disk has no slow transactions, and so no rests.
+ *
+ * A relay or consumer that has waited for the lock commits as soon as it is free, even
+ * in a rest.  Two relays that mark messages as dead can so hold up a commit for 7 s.
  */
 #ifndef POSTBAG_SRC_DB_REST_H
 #define POSTBAG_SRC_DB_REST_H

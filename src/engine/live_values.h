@@ -12,6 +12,10 @@
  * value is known to have left when the transport has nothing more to transfer, or
  * when the broker has answered a stored message that was sent after it.
  *
+ * Values wait while a PUBACK is late, and while stored messages go one at a time to
+ * find a poison message.  A hang-up within about 5 s of a value blames no stored
+ * message.  While values flow, each connection that lasts 5 s resets the backoff.
+ *
  * Any thread may call postbag__live_values_add and postbag__live_values_note_command.
  * The rest runs on the engine's thread.
  */

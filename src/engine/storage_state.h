@@ -42,7 +42,8 @@ struct storage_state {
  * the database file was moved. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us);
 /* Reports a second copy of SQLite in the process, if a check is due.  Call it at the
- * open and in each step.  No step is scheduled for it. */
+ * open and in each step.  No step is scheduled for it.  The check needs /proc, and
+ * can miss a connection that is open only briefly. */
 void postbag__storage_check_sqlite(struct storage_state *s, int64_t now_us);
 /* Tests whether the database can be written, if that test is due.  has_changed says
  * whether there was a commit since the last call.  Returns 1 if a test commit has

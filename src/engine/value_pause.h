@@ -21,6 +21,10 @@
  * A pause also starts or doubles if the same stored message is cut off again.  On a
  * slow link, a poison message may need several pauses to fail without values.
  *
+ * The first pause lasts 10 s, and the longest 43 minutes.  A link that is reset every
+ * few seconds also causes pauses of 10 s.  A broker that limits the rate causes none if
+ * it hangs up without a reason, and later than 5 s into each connection.
+ *
  * A zeroed struct is ready for use.
  */
 #ifndef POSTBAG_SRC_VALUE_PAUSE_H

@@ -21,6 +21,8 @@
  * pin begins a few milliseconds after the engine starts, and until then there is no
  * protection.  Beside Litestream (tried with 0.5.10), the pin makes the WAL grow.
  *
+ * If another process's sync has failed, a checkpoint follows the relay's next sync.
+ *
  * The option checkpoint_frames sets the WAL length at which we checkpoint.  Its
  * default is below SQLite's own threshold of 1000 frames, so other connections
  * rarely checkpoint at all.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The rules that the checker applies to commands. They are derived from
-docs/commands.md and docs/clients.md. A "run" is one call of a handler.
+docs/commands.md and docs/guides/python.md. A "run" is one call of a handler.
 
 C1. Every command that the broker accepted ends as done or dead.
 C2. The handler's outcomes and max_attempts determine how often a command runs.

@@ -18,7 +18,7 @@ Span = namedtuple("Span", "began ended")
 LIMITS = {"commit": 3.5, "alarm": 2.5, "command": 4}
 # Two relays on one database fill each other's gaps while both mark oversized
 # messages as dead.  A commit must then stay clear of the busy timeout that
-# docs/rare-cases.md asks for with two relays.
+# docs/guides/existing-application.md asks for with two relays.
 RIVAL_LIMITS = {**LIMITS, "commit": 10}
 # The loops leave their gap within this time after each full second since boot.
 GAP_S = .31
@@ -28,7 +28,7 @@ FILLED_GAP_LIMITS = dict.fromkeys(LIMITS, 10)
 
 def filled_seconds(commits, boot_at):
     """Returns a Span for each second in whose gap a script has committed.  Its
-    short-lived commands cannot know of the gap (docs/rare-cases.md).
+    short-lived commands cannot know of the gap (src/db/rest.h).
     `commits` are seconds since boot, and the boot was at `boot_at`."""
     return [Span(boot_at + second, boot_at + second + 1) for second in
             sorted({int(at) for at in commits if at % 1 <= GAP_S})]

@@ -17,9 +17,9 @@ import rig
 from test_pasted import ANSWERED, GUIDE, LINK, WithBackEnd
 
 RECIPES = ((GUIDE, "## Send an alarm"),
-           ("docs/rare-cases.md", "### Reboot after a reply"),
+           (GUIDE, "## Reboot after a reply"),
            ("docs/guides/cellular.md", "## A gateway that sleeps"),
-           ("docs/guides/c-product.md", "## A watchdog"))
+           (GUIDE, "## A watchdog"))
 READING = "gw/gw1/data/level"
 
 

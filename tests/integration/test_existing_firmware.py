@@ -127,6 +127,7 @@ class Meter(rig.Case):
         self.addCleanup(reader.close)
         copy, run, command = pages.blocks(
             pages.section(GUIDE, "## Try the example"), "sh")
+        reader.start_broker()
         reader.commands(copy)
         # The reader replaces the guide's port with a free one.
         reader.save("meter.ini", reader.changed(

@@ -215,6 +215,7 @@ class Readme(Copy):
         for command in configure, BUILD, TEST, "PATH=$PWD/build/bin:$PATH":
             self.reader.run(command)
         self.reader.run("test -x build/bin/postbag")
+        self.reader.start_broker()
         self.reader.follow(
             pages.section(text, "## Run it against the back end"))
         self.reader.commands(pages.only_block(

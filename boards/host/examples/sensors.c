@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Sensor threads take 1,000 readings a second.  The main thread commits them
- * every 100 ms, in one message.  Argument: a file from postbag setup. */
+ * every 100 ms, in one message.  Argument: a file from postbag setup.
+ *
+ * A failed commit is retried, which can repeat readings after POSTBAG_EIO.  A full
+ * buffer drops new readings, and the next message says how many. */
 #define _POSIX_C_SOURCE 200809L
 #include <postbag/app.h>
 #include <pthread.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The starter of Postbag 0.12.0 kept its doses in the table `dose`.  Only a product that
- * has shipped with that starter needs this file. */
+ * has shipped with that starter needs this file.  A dose that had begun becomes
+ * `unknown`, and a waiting one `expired`, so let the doses finish before the update. */
 #ifndef FIRMWARE_OLD_DOSES_H
 #define FIRMWARE_OLD_DOSES_H
 

@@ -12,7 +12,9 @@
  * tables, plain indexes, and columns that have a default or allow NULL.  In your
  * SQL, name the columns, and use ON CONFLICT instead of REPLACE.  REPLACE resets the
  * other columns, and both it and DROP TABLE set off ON DELETE CASCADE.
- * A new foreign key needs ON DELETE, or the previous firmware cannot delete. */
+ * A new foreign key needs ON DELETE, or the previous firmware cannot delete.
+ * If a migration converts data, also convert leftover rows at each start, because the
+ * previous firmware may have written more of them. */
 static const char *const migrations[] = {
     /* 1: The tables hold only the present state, so they do not grow. */
     ("CREATE TABLE IF NOT EXISTS reading(sensor TEXT PRIMARY KEY, value REAL)"

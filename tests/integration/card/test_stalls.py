@@ -9,7 +9,7 @@ from fixture import CardCase, Fed
 STALL_S = 3
 # The longest time from a stall's end until waiting work is through.
 RESUME_S = 1.5
-SAFE_KEEP_ALIVE_S = 15  # as docs/rare-cases.md states
+SAFE_KEEP_ALIVE_S = 15  # as docs/connection.md states
 FORWARD = """
 [forward local]
 uri = {}

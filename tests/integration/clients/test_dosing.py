@@ -169,7 +169,8 @@ class Dosing:
         app.kill()
 
     def test_action_in_the_manual_books_what_has_moved(self):
-        code, = pages.blocks(pages.read("docs/clients.md"), self.SUFFIX[1:])
+        code = pages.only_block("docs/guides/python.md", "## Actions",
+                                self.SUFFIX[1:])
         program = Path(self.folder, "unlock" + self.SUFFIX)
         program.write_text(code)
         Path(self.folder, "driver" + self.SUFFIX).write_text(self.MOCK_DRIVER)

@@ -130,6 +130,7 @@ class WithRelay:
             "npm_config_legacy_peer_deps": "true",
             "npm_config_cache": f"{folder}/cache", "NODE_PATH": str(MODULES)})
         self.addCleanup(reader.close)
+        reader.start_broker()
         steps = {
             ".py": ("Add the client", "Start the relay", "Send a message"),
             ".js": ("Start the relay", "The same in Node")}[self.SUFFIX]
@@ -137,7 +138,7 @@ class WithRelay:
             reader.follow(pages.section(GUIDE, f"## {heading}"))
 
     def test_program_in_the_guide_applies_each_command_once_if_killed(self):
-        program, = pages.blocks(GUIDE, self.SUFFIX[1:])
+        program, _ = pages.blocks(GUIDE, self.SUFFIX[1:])
         self.assertLessEqual(program.count("\n"), 20)
         path = os.path.join(self.folder, "program" + self.SUFFIX)
         with open(path, "w", encoding="utf-8") as file:

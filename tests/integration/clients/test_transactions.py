@@ -521,7 +521,8 @@ class Threads(Case):
         self.assert_both(1)
 
     def test_manuals_fastapi_dependency_allows_a_block_on_another_thread(self):
-        code = pages.only_block("docs/rare-cases.md", "### FastAPI", "py")
+        code = pages.only_block("docs/guides/existing-application.md",
+                                "### FastAPI", "py")
         names = {}
         exec(code.replace("gateway.db", str(self.db_path)), names)
 

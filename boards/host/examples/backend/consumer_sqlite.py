@@ -5,6 +5,10 @@
     consumer_sqlite.py HOST PORT CLIENT_ID TOPIC_FILTER DATABASE [MQTT_VERSION]
 
 MQTT_VERSION is 5, which is the default, or 3.1.1.
+
+It unpacks batches of up to 1 MiB, and ignores health reports. A malformed
+message is logged and acknowledged, but gets no receipt. One with an unexpected
+keyversion is logged and applied.
 """
 import json
 import os
