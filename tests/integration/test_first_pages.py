@@ -104,7 +104,7 @@ class Stop(Case):
 class Repeat(Case):
     def test_same_id_is_a_repeat_only_with_the_source_of_the_back_end(self):
         self.assertIn("use the source `postbag-backend`",
-                      pages.read("docs/own-commands.md"))
+                      pages.read("docs/guides/own-server.md"))
         self.take("dose")
         self.assertEqual(self.send("dose", "5", "--id", "42")[0], ANSWERED)
         for source in "postbag-backend", "other":

@@ -40,7 +40,7 @@ def in_order(
 
     Use it only for current values, and never for events such as sales. It
     discards a resent, retried or recovered message that a newer one has
-    overtaken.
+    overtaken. The metric `worker_ignored_total` counts those.
 
     `by` returns a message's key and version, or None to let it pass."""
     def guarded(db: Any, message: Message) -> object:

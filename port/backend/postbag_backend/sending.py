@@ -36,6 +36,9 @@ def send_command(message: Message, name: str, payload: bytes | str = b"", *,
     default to `name`, and `gateway` to the message's. The label is part of the
     id, so each command of one message needs its own, which must never change.
     `name`, `key`, `gateway` and `content_type` have at most 255 characters.
+
+    The id is the SHA-1 of GATEWAY/LABEL/ID in hex, with the message's gateway
+    and id. The call also works with `--transaction`.
     """
     if (context := order.current.get(None)) is None:
         raise Error("send_command works only in a handler, in the worker's"

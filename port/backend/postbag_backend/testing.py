@@ -16,7 +16,12 @@ def deliver(handler: Handler, db: Any, *messages: Message) -> list[Command]:
     It returns the commands of `send_command`, which it does not store.
 
     `in_order` ignores old versions as in a worker. The versions are kept in
-    memory for one call, so that no test affects another."""
+    memory for one call, so that no test affects another. Give a `Message` its
+    `id` and `time` as attributes:
+
+        sale = Message("gw1", "gw/gw1/evt/sale", {"id": "1"}, b"450")
+        deliver(handle, db, sale)
+    """
     versions: dict[tuple[str, str], int] = {}
     commands: dict[str, Command] = {}
 

@@ -75,8 +75,7 @@ class Reading(Base):
 
 
 def recipe(name):
-    return pages.blocks(pages.section(
-        pages.read("docs/backend/README.md"), f"#### {name}"), "py")
+    return pages.read(f"boards/host/examples/backend/orm/{name}.py")
 
 
 class Project:
@@ -165,7 +164,7 @@ class Django(Project, workers.Case):
             Path(folder, "__init__.py").touch()
         Path("mysite/settings.py").write_text(SETTINGS % database)
         Path(self.MODELS).write_text(DJANGO_MODEL)
-        Path("ingest.py").write_text(*recipe("Django"))
+        Path("ingest.py").write_text(recipe("with_django"))
 
     def migrate(self):
         for verb in "makemigrations", "migrate":
@@ -196,7 +195,7 @@ class Sqlalchemy(Project, workers.Case):
         url = (url.replace("postgresql:", "postgresql+psycopg:") if url
                else "sqlite:///backend.db")
         self.enterContext(mock.patch.dict(os.environ, DATABASE_URL=url))
-        ingest, include_name = recipe("SQLAlchemy")
+        ingest, include_name = recipe("with_sqlalchemy"), recipe("alembic_env")
         Path(self.MODELS).write_text(SQLALCHEMY_MODEL)
         Path("ingest.py").write_text(ingest)
         self.module("alembic", "init", "migrations")

@@ -64,7 +64,7 @@ class Grants(workers.Case):
     def test_service_gains_nothing_from_any_release(self):
         """It has the guide's rights, as far as the release has the tables."""
         guide = re.findall("GRANT (.*) ON (.*) TO shop",
-                           pages.read("docs/guides/access.md"))
+                           pages.read("docs/guides/fleet.md"))
         for release in "0.4.0", "0.7.0", "0.9.1", "0.10.0":
             backend.empty_postgresql()
             self.init(release)

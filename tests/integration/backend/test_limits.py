@@ -388,7 +388,7 @@ class Long(workers.Case):
             self.assert_arrives(version, os.urandom(LARGEST), headers)
 
     def test_higher_limit_in_the_manual_admits_the_longest_escapes(self):
-        self.use_limit(pages.read("docs/backend/rare-cases.md").partition(
+        self.use_limit(pages.read("docs/backend/operations.md").partition(
             "six times")[2])
         self.assert_arrives(4, b"\1" * LARGEST, {})
 

@@ -12,7 +12,7 @@ import test_restores_relay
 from test_command import PROGRAM
 
 GRANTS, = re.findall(r"CREATE ROLE shop[^`]*",
-                     pages.read("docs/guides/access.md"))
+                     pages.read("docs/guides/fleet.md"))
 CANCEL, = re.findall("`(UPDATE postbag_command SET expires_ms[^`]*)`",
                      pages.read("docs/commands.md"))
 CANCEL = re.sub("id = '[^']*'", "id = 'run-17'", CANCEL)

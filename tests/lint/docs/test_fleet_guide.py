@@ -30,7 +30,6 @@ from reader import Reader
 
 PAGE = pages.read("docs/guides/fleet.md")
 RESTORES = pages.read("docs/backend/restore.md")
-ACCESS = pages.read("docs/guides/access.md")
 STARTER = "boards/starter/README.md"
 SERVER = pages.section(PAGE, "## The server")
 PACKAGES = pages.quoted(re.search("install the packages.*", SERVER)[0])
@@ -41,10 +40,8 @@ def steps(heading):
 
 
 ISSUE, SIGN, PROVISION, ASK = steps("## Add a gateway")
-BACK_UP, _, REHEARSE, RESTORE, NEW_SERVER, RECOVER = pages.blocks(
+BACK_UP, _, REHEARSE, RESEND, RESTORE, NEW_SERVER, RECOVER = pages.blocks(
     RESTORES, "sh")
-RESEND = pages.only_block("docs/backend/rare-cases.md",
-                          "### A clone of the server", "sh")
 RETIRE, REPLACE = steps("## Replace or retire a gateway")
 INSTALL = steps("## The server")[0].splitlines()[0]
 
@@ -283,12 +280,12 @@ class Fleet(Case):
 
     def let_the_service_and_staff_in(self):
         server, service = self.server.shell, self.python.shell
-        login, program, staff, _ = re.split(
-            "The following SQL|## Your staff|## Live values", ACCESS)
-        server.follow(login)
+        server.follow(pages.section(PAGE, "## Your service"))
         self.python.take(self.server, "root/shop.password")
-        service.follow(program)
-        again = "/usr/bin/python3 service.py gw1 order-17"
+        service.save("shop.py",
+                     pages.read("boards/host/examples/backend/shop.py"))
+        again = "/usr/bin/python3 shop.py gw1 order-17"
+        service.until(f"PGPASSWORD=$(cat shop.password) {again}", "answered")
         service.until(f"PGPASSWORD=x {again}", "authentication failed")
         service.until(f"PGPASSWORD=$(cat shop.password) {again}",
                       """answered b'{"dosed":5}' (True""")
@@ -300,7 +297,7 @@ class Fleet(Case):
 
         server.run("postbag-ca issue fleet.example.com && for end in pem key;"
                    " do mv fleet.*.$end /etc/nginx/fleet.$end; done")
-        server.follow(staff)
+        server.follow(pages.section(PAGE, "## Your staff"))
         right = server.output("cat staff.password")
         for path in "/", "/gateway?name=gw1", "/metrics":
             for password, status in ("wrong", "401"), (right, "200"):

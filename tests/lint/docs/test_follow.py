@@ -34,13 +34,17 @@ class Guide(harness.CliTest):
 
 
 class Short(Guide):
-    def test_commands_of_the_receipts_guide_work(self):
+    def test_dropped_message_returns_and_a_dead_letter_is_retried(self):
         if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt, pip"],
                           check=False).returncode != 0:
             self.skipTest("not installed: python3-paho-mqtt python3-pip")
         # Use the system's pip, because installing another takes seconds.
-        self.follow("receipts", {"-m venv": "-m venv --without-pip",
-                                 "pip install": "pip install --no-index"})
+        reader = Reader(self.folder, harness.POSTBAG, {
+            "-m venv": "-m venv --without-pip",
+            "pip install": "pip install --no-index"})
+        self.addCleanup(reader.close)
+        reader.start_broker()
+        reader.follow(pages.read("tests/lint/docs/receipts.txt"))
 
     def test_commands_of_the_monitoring_guide_work_without_prometheus(self):
         self.follow("monitoring", end="## With Prometheus")
@@ -114,6 +118,7 @@ class OwnServer(Guide):
             "version=5": f"version={version}",
             "--config gateway.ini 2>": "--config quick.ini 2>"})
         self.addCleanup(reader.close)
+        reader.start_broker()
         text = pages.read("docs/guides/own-server.md")
         start, = re.findall(r"/usr/bin/python3 sales.py.*", text)
         # The relay must neither wait before it connects, nor outrun the
@@ -204,6 +209,7 @@ class Long(Guide):
             "kill $red": "true",
             **{port: str(harness.free_port()) for port in ("18080", "18880")}})
         self.addCleanup(reader.close)
+        reader.start_broker()
         typed, end = map(text.index, ("## A typed table", "End the trial"))
         count = "SELECT count(*) FROM {} WHERE time <= received".format
         reader.follow(text[:typed])

@@ -107,7 +107,7 @@ class Case(faults.Case):
 
     def assert_live_values_reach_only_their_reader(self):
         issue, watch = pages.only_block(
-            "docs/guides/access.md", "## Live values", "sh"
+            "docs/guides/fleet.md", "## Live values", "sh"
         ).replace("\\\n", "").splitlines()
         self.shell.run(f"{issue} && postbag-ca issue gw7")
         self.shell.run(f"systemd-run -u watch -d sh -c \"{watch} >seen\"")
@@ -202,7 +202,7 @@ class StoppedWorker(Case):
 
     def test_changes_of_the_manual_and_log_rotation_lose_nothing(self):
         self.assert_loses_nothing(
-            self.ROTATE, *re.findall("`(systemctl.*mosquitto)`", guide.ACCESS),
+            self.ROTATE, *re.findall("`(systemctl.*mosquitto)`", guide.PAGE),
             USE_LOCALHOST, ALLOW_LIVE)
 
 

@@ -4,6 +4,10 @@
 After two slow failures in close succession, a gateway is paused: its messages
 are postponed without an attempt. One message alone never causes a pause,
 because its retry comes after the gateway is no longer watched.
+
+Until its pause, a gateway delays the others by twice `--handler-timeout`. A
+handler that ends the process costs six restarts instead: with the defaults and
+the systemd unit, 3 minutes, or 6.5 if it hangs and cannot be interrupted.
 """
 import logging
 import time

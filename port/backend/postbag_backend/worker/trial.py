@@ -6,6 +6,9 @@ which returns within a second. So the first worker of a consumer after a break
 begins with a *trial*: it connects, and reads nothing for a while. If it is
 disconnected, it yields for a pause. Otherwise it goes on with that connection,
 and so loses none of the messages that have arrived, even with QoS 0.
+
+A copy still wins if the live worker is down or busy during a trial. Shared
+workers make no trial, nor does a snapshot under ten minutes old with its seal.
 """
 import contextlib
 import logging

@@ -3,6 +3,25 @@
 
 A certain loss is the problem `lost_confirmed`, by a row in postbag_gap that
 the views and release 0.7.0 read. Any other is `may_lack`.
+
+A loss goes unnoticed in these cases:
+
+- The database is new and empty, or the gateway has not connected since.
+- The gateway has dropped enough messages to explain the gap, just before the
+  backup or before its first report after the restore.
+- It has restarted since the backup, and counts replaced values as dropped
+  again. Each extra count hides one lost message.
+- Another consumer has the lost messages.
+- On SQLite, the worker was killed within five seconds of the backup.
+
+A loss can be reported falsely in these cases:
+
+- PostgreSQL crashes while a gateway first uses a topic outside the
+  subscription, or replaces a value after an earlier recovery.
+- On SQLite, a worker is killed while it sends a command.
+- `recover` takes expired or replaced messages for lost. That needs an unset
+  clock on the gateway, or a gateway that has delivered nothing for `keep_s`
+  and starts again only after the backup.
 """
 import logging
 from typing import NamedTuple

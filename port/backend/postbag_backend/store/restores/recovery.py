@@ -4,6 +4,9 @@
 A reply has a higher number than all that its gateway resends. So a resend is
 over once the database has each number up to it, or the floor has passed it.
 docs/backend/tour.md has the table of a resend's states.
+
+A gateway can resend an expired message if that was put by plain SQL, or with
+an unset clock before a reboot.
 """
 import json
 import secrets
