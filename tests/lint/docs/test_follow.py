@@ -30,6 +30,8 @@ class Guide(harness.CliTest):
         reader = Reader(self.folder, harness.POSTBAG, changes)
         self.addCleanup(reader.close)
         text = pages.read(f"docs/guides/{name}.md")
+        if "#start-a-test-broker" in text:
+            reader.start_broker()
         reader.follow(text[:text.index(end)] if end else text)
 
 
@@ -86,7 +88,7 @@ class Short(Guide):
         return (after - before) * page / count
 
     def test_sizes_in_the_disk_guide_match_a_real_database(self):
-        text = pages.read("docs/guides/disk.md")
+        text = pages.read("docs/storage.md")
         overhead = int(re.search(r"plus (\d+) bytes", text)[1])
         for cells in pages.table(text, "Topic and payload")[1:]:
             size, stated, factor, small, small_factor = (
@@ -250,8 +252,25 @@ class Long(Guide):
     def test_commands_of_the_guide_for_an_unchanged_program_work(self):
         self.follow("unchanged-program")
 
-    def test_commands_of_the_disk_guide_work(self):
-        self.follow("disk")
+    def test_planned_limit_admits_one_outage_but_not_two(self):
+        text = pages.section(pages.read("docs/storage.md"), "## Size the disk")
+        measure, = pages.blocks(text, "sh")
+        init, insert, _ = measure.replace("\\\n", "").splitlines()
+        insert = insert.replace("sqlite3", "sqlite3 -cmd '.timeout 5000'")
+        limit = re.search(r"`max_bytes` to .*?(\d+) MB", text)[1]
+        reader = Reader(self.folder, harness.POSTBAG)
+        self.addCleanup(reader.close)
+        reader.commands(measure)
+        reader.save("relay.ini", reader.changed(
+            "[postbag]\ndb = trial.db\nsource = /gateways/gw1\nrun_dir = run\n"
+            f"max_bytes = {limit}000000\n[mqtt]\nuri = tcp://127.0.0.1:18830\n"))
+        reader.commands("\n".join((
+            "rm trial.db*", init,
+            "postbag relay --config relay.ini 2>relay.log &",
+            "cat relay.log  # next try", insert)))
+        code, said = reader.type(insert)
+        self.assertNotEqual(code, 0)
+        self.assertIn("outbox is full", said)
 
     def test_commands_of_the_monitoring_guide_work_with_prometheus(self):
         self.follow("monitoring", {"_interval: 15s": "_interval: 1s"})
