@@ -92,7 +92,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  * Like postbag_app_open(), but reads the settings from a configuration file in the
  * format of `postbag relay` (docs/configuration.md).  It logs the same errors and
  * warnings as `postbag relay --check`.  The file must not have a `[forward]`
- * section, the key `exec`, or a `*` in the key `db`.
+ * section, a consumer with `exec` or `max_attempts`, or a `*` in the key `db`.
+ *
+ * After a chdir(), a relative `db` and `run_dir` stay where they were.  A file of
+ * `[mqtt]` is looked for in the new directory and then in the original one, except
+ * inside a `pkcs11:` URI.
  *
  * Your setup function decides what happens to each `[consumer NAME]` section:
  * - If the setup function calls postbag_app_on() for a section, the given

@@ -4,6 +4,13 @@
  * a back end monitor a device behind NAT, whose metrics cannot be fetched.  See
  * "Health message" in docs/wire-format.md.
  *
+ * Besides the changes in struct health_news, these cause a message:
+ * - With `[consumer postbag]`, a change of the schema, since the server needs a new
+ *   mark.  If changes go on, the pause doubles up to health_interval_s.  After
+ *   postbag_link_hint(p, 0), such a message waits for the network.
+ * - The end of an unusually large backlog that a message has shown.
+ * - A clean stop, if the problems have changed.  It does not wait for the PUBACK.
+ *
  * The health message bypasses the outbox, so it causes no write to flash and does
  * not wait behind a backlog.
  *

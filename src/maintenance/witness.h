@@ -18,6 +18,9 @@
  * can run without putting a message, so the inbox's progress is compared too.  If only
  * that has gone back, no seq is used twice, and the stream id stays.
  *
+ * The file's line `runs` counts the attempts of actions, and its last line, `sum`, is a
+ * checksum.  A file with a wrong one counts as missing.
+ *
  * Runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_WITNESS_H

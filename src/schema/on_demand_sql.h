@@ -3,6 +3,12 @@
  * The tables and indexes that are created when they are first needed.  Like the texts
  * in ddl.c, these must never change.  List a new definition in
  * tests/unit/schema/test_schema_sql.c, which generates docs/schema.sql.
+ *
+ * outbox_boot has the start of recent boots by the server's clock, and outbox_doubt the
+ * rows that were put under an unsynchronized clock.  inbox_action lists the actions and
+ * counts their runs, and inbox_once lists the programs and slow parts with one attempt.
+ * inbox_interruption counts a program's interrupted runs, and inbox_fetch records which
+ * commands were pulled.
  */
 #ifndef POSTBAG_SRC_ON_DEMAND_SQL_H
 #define POSTBAG_SRC_ON_DEMAND_SQL_H

@@ -14,6 +14,14 @@
  * The topic is not blamed in this way for a message that may be too large.  The
  * size is then the likely cause, and the message would be costly to send as a
  * probe.
+ *
+ * Without a reason from the broker, the verdict can be wrong:
+ * - If a forbidden topic's messages are rare, exceed 8 KiB or share one key, up to 12
+ *   of them can become dead instead of waiting.
+ * - If the link to a buffering proxy keeps breaking during a large message, that
+ *   message becomes dead.  The option dead_requeue_s requeues it once.
+ * - If the broker hangs up far into an oversized message on a slow link, the link is
+ *   blamed, and the message blocks its key.
  */
 #include "sender/retry/retry.h"
 

@@ -13,13 +13,20 @@ import harness
 import pages
 
 PAGE = pages.read(pages.BROKERS) + pages.read("docs/clouds.md")
-SECTIONS = [heading for heading in re.findall("^## .*$", PAGE, re.MULTILINE)
-            if pages.blocks(pages.section(PAGE, heading), "ini")]
 DEFAULT_PUT = "postbag put gateway.db gw/gw1/evt/door -m open"
 
 
 def of(heading):
     return pages.section(PAGE, heading)
+
+
+def inis_of(heading):
+    """The section's configurations, and the examples that it starts from.
+    Those lose their consumers, which cli/test_clouds.py tests."""
+    return pages.blocks(of(heading), "ini") + [
+        re.sub(r"(?m)^run_dir = .*\n", "",
+               pages.read(path).partition("[consumer ")[0])
+        for path in re.findall(r"\]\(\.\./(\S+\.ini)\)", of(heading))]
 
 
 def rules_of(source, name):
@@ -106,7 +113,7 @@ class Brokers(harness.CliTest):
                          pages.value_of(ini, "profile") or "any")
 
     def section(self, heading):
-        ini, = pages.blocks(of(heading), "ini")
+        ini, = inis_of(heading)
         self.delivers(heading, self.stand_in(ini), ini)
 
     def test_mosquitto_with_both_files_of_the_page_delivers(self):
@@ -144,7 +151,7 @@ class Brokers(harness.CliTest):
     def test_a_key_that_there_is_not_is_found(self):
         """The control: a page with a slip in it does not pass."""
         heading = "## AWS IoT Core"
-        ini, = pages.blocks(of(heading), "ini")
+        ini, = inis_of(heading)
         broker = self.stand_in(ini)
         for right, wrong in (("cert_file", "cert_fil"),
                              ("profile = aws", "profile = aws\nwindow = 200"),
@@ -157,7 +164,7 @@ class Brokers(harness.CliTest):
 
 
 def add_sections():
-    for heading in SECTIONS:
+    for heading in filter(inis_of, re.findall("(?m)^## .*$", PAGE)):
         name = re.sub(r"\W+", "_", heading[3:].lower())
         setattr(Brokers, f"test_section_{name}",
                 lambda self, heading=heading: self.section(heading))
