@@ -30,7 +30,9 @@ extern "C" {
  *
  * The slow part runs again on every retry, so it must be idempotent.  The
  * command's source and ID are the same in each run.  Each attempt is counted on disk
- * before it runs.  For work that must not repeat, use postbag_on_action().
+ * before it runs.  For work that must not repeat, use postbag_on_action().  Once an
+ * attempt has begun, our back end shows any failure as `unknown`, unless the slow part
+ * itself rejects the command in the first attempt.
  *
  * After the slow part, the handler is skipped in these cases:
  * - The process exits before the handler starts.
@@ -100,7 +102,9 @@ struct postbag_action {
         error or with a full outbox, it is called again. */
     postbag_handler record;
     /** Optional.  Takes the place of `run` after a kill, up to three times.  It asks
-        the hardware what has happened, and returns as `run` would have. */
+        the hardware what has happened, and returns as `run` would have.  A counter in
+        the device helps: let `run` commit its value with the command's ID before it
+        moves, and reject the command if that commit fails. */
     postbag_handler recover;
     void *ctx; /**< passed to each part; borrowed until postbag_close() */
 };
@@ -110,6 +114,17 @@ struct postbag_action {
  * handler, which gets all other commands.  A command without a deadline is rejected.
  * The action gets its own thread and connection, as a slow part does.  That takes three
  * descriptors and up to 1 MiB of RAM, so raise RLIMIT_NOFILE for hundreds of actions.
+ *
+ * - No action begins until a relay has checked the database for a restore.
+ * - Only the action answers its command.  To watch its commands, give a second consumer
+ *   the same filter.  With yield_to_narrower, a narrower filter takes them away.
+ * - A hung action raises no alarm, but `postbag status` shows it.  Discarding its command
+ *   does not stop it, and loses its result.
+ * - The lock file DATABASE-actions guards only one database, so lock the hardware too.
+ * - If you remove an action, a command that it had begun becomes `unknown`, and its
+ *   waiting commands go to the handler.  If no program has that handler any more, run
+ *   `UPDATE inbox_action SET is_registered = 0, checked_version = NULL`, or no other
+ *   consumer can answer them.
  * @param action  copied
  * @return POSTBAG_OK, EINVAL, ESTATE (running), EBUSY (another program has actions on
  *         this database), EIO, EVERSION, ENOMEM.  The log has the cause.
@@ -216,7 +231,8 @@ struct postbag_consumer_options {
     /** Set this to nonzero if the slow part (postbag_on_slow()) must not be repeated
         because a storage error, such as a full disk, prevents the commit.  The
         consumer then waits, and calls only the handler again, with the same ctx.
-        That handler should reply with postbag_reply_or_keep(). */
+        That handler should reply with postbag_reply_or_keep().  This does not
+        prevent a repeat after a kill. */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
         They are called with the consumer's ctx, on its thread.  The consumer

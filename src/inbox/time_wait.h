@@ -10,6 +10,18 @@
  * If that clock is fast, the lifetime replaces the header expirytime.  After a reboot, the
  * lifetime counts from received_ms, so that column then gets the server's time.  Otherwise
  * a clock that has become right would let the command run late.
+ *
+ * A command can still be as late as the gateway's clock is behind, in these cases:
+ * - The gateway has no receipts, or the back end sends no time_ms.
+ * - No prompt answer comes within TIME_WAIT_MS.  The last estimate then applies, if there
+ *   is one, and that falls behind by 17 s a day.
+ * - The command's wait for a missing version ends before the server answers.
+ * - CLOCK_BOOTTIME does not count a suspend.
+ * - The command has waited through a reboot, and the clock then looks right.  It does if
+ *   the time was saved after the arrival, or if both boots began within a minute of the
+ *   same time, which looks like a container's restart.
+ * - The command is forwarded.  That applies the lifetime and the rule for reboots, but
+ *   does not compare expirytime with the clock.
  */
 #ifndef POSTBAG_SRC_INBOX_TIME_WAIT_H
 #define POSTBAG_SRC_INBOX_TIME_WAIT_H

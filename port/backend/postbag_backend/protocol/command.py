@@ -10,7 +10,9 @@ from . import structured
 from .topics import Topics
 
 SOURCE = "postbag-backend"
-SHARED_KEY = SOURCE  # on the wire, for the commands without a key
+# On the wire, for the commands without a key. So on the gateway, they wait for
+# an earlier one's retries in the same consumer, even if that was cancelled.
+SHARED_KEY = SOURCE
 DEFAULT_MAX_BYTES = 65536  # the gateways' default max_payload
 MAX_LEVELS = 200  # mosquitto disconnects a client for a deeper topic
 # The envelope has these, or the gateway or the worker acts on them.
