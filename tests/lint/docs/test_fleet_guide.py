@@ -160,8 +160,8 @@ class Case(harness.CliTest):
 
     def python_image(self):
         gateway = self.image("gw1")
-        program, = pages.blocks(
-            pages.read(f"{self.source}/docs/guides/python.md"), "py")
+        program = pages.only_block(f"{self.source}/docs/guides/python.md",
+                                   "## Send a message", "py")
         self.install_client(gateway.root)
         gateway.shell.save("/opt/app/app.py",
                            program.replace('"relay.ini"', ""))

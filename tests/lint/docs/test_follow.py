@@ -184,7 +184,14 @@ class Long(Guide):
             subprocess.run(["git", *words.split()], cwd=clone, check=True,
                            stdout=subprocess.DEVNULL)
         release, = re.findall(r"GIT_TAG (\w+)", pages.read("docs/guides/c.md"))
-        self.follow("c", {"/path/to/postbag": clone, release: "main"})
+        reader = Reader(self.folder, harness.POSTBAG, {
+            "/path/to/postbag/boards": f"{pages.ROOT}/boards",
+            "/path/to/postbag": clone, release: "main"})
+        self.addCleanup(reader.close)
+        offline, online = pages.read("docs/guides/c.md").split("## Run it")
+        reader.follow(offline)
+        reader.start_broker()
+        reader.follow(online)
 
     def test_commands_of_the_server_guide_work(self):
         """Installing Node-RED takes minutes, so its section is followed only
@@ -251,6 +258,26 @@ class Long(Guide):
 
     def test_commands_of_the_guide_for_an_unchanged_program_work(self):
         self.follow("unchanged-program")
+
+    def test_old_topic_stays_unchanged_and_passes_unconfirmed_messages(self):
+        """No back end runs, so the readings and alarms get no receipts."""
+        reader = Reader(self.folder, harness.POSTBAG)
+        self.addCleanup(reader.close)
+        reader.start_broker()
+        start, use = pages.blocks(pages.section(
+            pages.read("docs/guides/unchanged-program.md"),
+            "## Keep an old topic"), "sh")
+        put, *_ = use.splitlines()
+        reader.commands(start)
+        for priority in 0, 1:
+            reader.run("seq 600 | postbag put gateway.db gw/gw1/evt/row"
+                       f" --lines --priority {priority} >/dev/null")
+        reader.until("postbag status gateway.db", "unconfirmed 1000")
+        reader.run(put)
+        # The value is retained, and has no user properties and no expiry.
+        reader.until("mosquitto_sub -p 18830 -V 5 -t solar/4711 -C 1 -W 1"
+                     " -F '<%r|%p|%P|%E>'", '<1|{"watts":2000}||>')
+        reader.until("postbag put gateway.db other/topic -m 1", "not queued")
 
     def test_planned_limit_admits_one_outage_but_not_two(self):
         text = pages.section(pages.read("docs/storage.md"), "## Size the disk")
