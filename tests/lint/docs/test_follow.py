@@ -290,7 +290,8 @@ class Long(Guide):
         reader.commands(measure)
         reader.save("relay.ini", reader.changed(
             "[postbag]\ndb = trial.db\nsource = /gateways/gw1\nrun_dir = run\n"
-            f"max_bytes = {limit}000000\n[mqtt]\nuri = tcp://127.0.0.1:18830\n"))
+            f"max_bytes = {limit}000000\n"
+            "[mqtt]\nuri = tcp://127.0.0.1:18830\n"))
         reader.commands("\n".join((
             "rm trial.db*", init,
             "postbag relay --config relay.ini 2>relay.log &",
