@@ -8,8 +8,7 @@
  * So two sets of keys in outbox_meta, both limited in size, remember commands
  * for longer:
  *
- *   retained:*  for each consumer and topic, the last message with the flag;
- *               at most 4096
+ *   retained:*  for each consumer and topic, the last message with the flag
  *   purged:*    short hashes of the commands last purged from the inbox
  *
  * The second set includes commands that arrived without the flag, because any of

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests the README's examples. Its C program runs in a folder of its own and
-sends to mosquitto.
+"""Tests the first examples: the README's C program, and the plain SQL in
+docs/getting-started.md. Each runs in its own folder and sends to mosquitto.
 
     test_readme.py PROGRAM CXX
 """
@@ -14,9 +14,9 @@ import unittest
 import pages
 import rig
 from forwarding import ForwardCase
+from reader import BROKER_PORT
 
 CODE, = pages.blocks(pages.read("README.md"), "c")
-LOCAL_BROKER = "tcp://127.0.0.1:1883"
 
 
 class Program(ForwardCase):
@@ -41,13 +41,12 @@ class Program(ForwardCase):
 
     def test_sql_example_stores_both_rows_or_neither_and_delivers(self):
         broker = self.start_broker("broker")
-        block, = (block.replace(LOCAL_BROKER, broker.uri())
-                  for block in pages.blocks(pages.read("README.md"), "sh")
-                  if LOCAL_BROKER in block)
+        block = pages.only_block(
+            "docs/getting-started.md", "## Send with plain SQL",
+            "sh").replace(BROKER_PORT, str(broker.port))
         subscribe, block = block.split("&\n", 1)
         subscriber = rig.Process(self.folder, "subscriber", [
-            "stdbuf", "-oL", *shlex.split(subscribe), "-d", "-h", "127.0.0.1",
-            "-p", str(broker.port)])
+            "stdbuf", "-oL", *shlex.split(subscribe), "-d", "-h", "127.0.0.1"])
         self.addCleanup(subscriber.clean_up)
         subscriber.wait_out("Subscribed")
         path = os.path.dirname(PROGRAM) + ":" + os.environ["PATH"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests the examples under cron's PATH, with the command where the README
+"""Tests the examples under cron's PATH, with the command where the manual
 installs it.  A private mount namespace puts it there."""
 import os
 import re

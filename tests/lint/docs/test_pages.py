@@ -16,16 +16,13 @@ import option_rows
 import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
-MAX_README_BYTES = 11_000
-MAX_PAGE_BYTES = 36_000
-# The most words that each reader of the README's "What to read" must read.
-MAX_WORDS = {"New C product": 13_250, "Existing C firmware": 13_250,
-             "Python or Node gateway": 13_250}
-# A server's pages come on top of those of a gateway.
-MAX_SERVER_WORDS = {"Our back end": 12_500, "Your own server": 1_750}
-READ_BY_ALL = {"docs/concepts.md", "docs/commands.md", "docs/caveats.md",
-               "docs/guides/disk.md"}
-MAX_CHANGELOG_BYTES = 8_000
+# Counted as by `wc -w`.  docs/contributing.md says how to shorten a page.
+WORDS = {path: len(text.split()) for path, text in PAGES.items()}
+BUDGETS = {path: int(words) for words, path in re.findall(
+    r"(?m)^ *(\d+) (\S+)$", pages.read("tests/lint/docs/word_budgets.txt"))}
+MAX_WORDS = 82_000
+MAX_PATH_WORDS = 7_000
+MAX_PATH_WORDS_WITH_BACK_END = 10_000
 PUBLIC_TABLES = ("outbox", "outbox_status", "outbox_held", "outbox_lost",
                  "inbox")
 
@@ -50,10 +47,13 @@ def broken_links(path, text):
             yield f"{path}: {target}"
 
 
-def words_of(links: str) -> dict[str, int]:
-    """Returns the number of words of each page that the text links to."""
-    return {path: len(PAGES[path].split())
-            for path in re.findall(r"\]\((.*?)\)", links)}
+def reading_paths() -> dict[str, set[str]]:
+    """Returns the pages of each row in the README's "What to read", together
+    with the README and the pages that everybody reads."""
+    section = pages.section(PAGES["README.md"], "## What to read")
+    common, _ = section.split("| Your case")
+    return {case: {"README.md", *re.findall(r"\]\((.*?)\)", common + links)}
+            for case, links in pages.table(section, "Your case")[1:]}
 
 
 class Pages(harness.CliTest):
@@ -68,33 +68,31 @@ class Pages(harness.CliTest):
         self.assertEqual(list(broken_links("README.md", text)),
                          ["README.md: LICENCE", "README.md: #no-such-heading"])
 
-    def test_readme_is_within_its_size_limit(self):
-        self.assertLessEqual(len(PAGES["README.md"].encode()),
-                             MAX_README_BYTES)
+    def test_each_page_has_a_budget(self):
+        self.assertCountEqual(BUDGETS, PAGES)
 
-    def test_each_page_is_within_its_size_limit(self):
-        self.assertEqual([path for path, text in PAGES.items()
-                          if len(text.encode()) > MAX_PAGE_BYTES], [])
+    def test_each_page_is_within_its_budget(self):
+        self.assertEqual({path: (WORDS[path], budget)
+                          for path, budget in BUDGETS.items()
+                          if WORDS.get(path, 0) > budget}, {})
 
-    def test_first_pages_of_each_reader_are_within_their_word_limit(self):
-        """Counts as `wc -w` does.  docs/contributing.md says what to move."""
-        rows = dict(pages.table(PAGES["README.md"], "Your case")[1:])
-        common, _ = pages.section(PAGES["README.md"],
-                                  "## What to read").split("| Your case")
-        for server, most in MAX_SERVER_WORDS.items():
-            words = words_of(rows.pop(server))
-            self.assertLessEqual(sum(words.values()), most, words)
-        self.assertCountEqual(rows, MAX_WORDS)
-        for reader, links in rows.items():
-            words = words_of(f"[](README.md) {common} {links}")
-            with self.subTest(reader):
-                self.assertLessEqual(READ_BY_ALL, set(words))
-                self.assertLessEqual(sum(words.values()), MAX_WORDS[reader],
-                                     words)
+    def test_all_pages_are_within_the_sum(self):
+        self.assertLessEqual(sum(WORDS.values()), MAX_WORDS)
 
-    def test_changelog_is_within_its_size_limit(self):
-        self.assertLessEqual(len(PAGES["CHANGELOG.md"].encode()),
-                             MAX_CHANGELOG_BYTES)
+    def test_each_reading_path_is_within_its_limit(self):
+        """Our back end's pages come on top of any other path."""
+        paths = reading_paths()
+        back_end = paths.pop("Our back end")
+        self.assertTrue(paths)
+        for case, path in paths.items():
+            self.assertLessEqual({"docs/concepts.md", "docs/commands.md",
+                                  "docs/caveats.md"}, path)
+            for read, most in (
+                    (path, MAX_PATH_WORDS),
+                    (path | back_end, MAX_PATH_WORDS_WITH_BACK_END)):
+                words = {page: WORDS[page] for page in read}
+                with self.subTest(case, most=most):
+                    self.assertLessEqual(sum(words.values()), most, words)
 
     def test_index_links_every_page_of_the_manual(self):
         index = "docs/README.md"
@@ -102,14 +100,6 @@ class Pages(harness.CliTest):
                   for name in re.findall(r"\]\(([^)#]+)", PAGES[index])}
         # The site has every Markdown file, and fails to build without a link.
         self.assertEqual(set(PAGES) - linked - {index, "README.md"}, set())
-
-    def test_readme_and_getting_started_install_with_the_same_options(self):
-        readme, guide = (
-            re.findall(r"-DPOSTBAG_\S+", pages.blocks(
-                pages.section(PAGES[path], "## Install"), "sh")[0])
-            for path in ("README.md", "docs/getting-started.md"))
-        self.assertTrue(guide)
-        self.assertCountEqual(readme, guide)
 
     def test_no_example_changes_the_automatic_checkpoints(self):
         """docs/connection.md says to leave them on.  A low limit would restart

@@ -4,7 +4,6 @@ C programs."""
 import os
 import pathlib
 import subprocess
-import sys
 import time
 import unittest
 
@@ -15,16 +14,15 @@ from reader import Reader
 
 class Tour(harness.CliTest):
     def test_tour_shows_what_it_says(self):
-        start, script, steps = (
-            pages.only_block("docs/getting-started.md", *where) for where in (
-                ("## Send with plain SQL", "sh"),
-                ("## Send with plain SQL", "python"),
-                ("## Diagnose a refused message", "sh")))
+        send, steps = (
+            pages.only_block("docs/getting-started.md", heading, "sh")
+            for heading in ("## Send with plain SQL",
+                            "## Diagnose a refused message"))
         reader = Reader(self.folder, harness.POSTBAG)
         self.addCleanup(reader.close)
-        reader.run(start)
-        subprocess.run([sys.executable, "-c", script], cwd=self.folder,
-                       check=True)
+        reader.start_broker()
+        reader.run(send)
+        reader.until("postbag ls gateway.db", "published")
         reader.commands(steps)
         reader.run("wait")
 
@@ -57,9 +55,11 @@ class Programs(harness.CliTest):
             f"[mqtt]\nuri = tcp://127.0.0.1:{broker.port}\nclient_id = gw1\n",
             "[consumer commands]\nfilter = gw/gw1/cmd/#\n")))
         process, log = self.start("postbag_example_gateway", config)
-        block = pages.only_block("docs/rare-cases.md",
-                                 "### Sending a command by hand", "sh")
-        publish = block[block.index("mosquitto_pub"):].strip()
+        publish = (
+            "mosquitto_pub -V 5 -q 1 -t gw/gw1/cmd/dose -m '{\"litres\":5}'"
+            " -D publish message-expiry-interval 60"
+            " -D publish user-property id 42"
+            " -D publish response-topic gw/gw1/res/dose")
 
         def send():
             time.sleep(0.2)
