@@ -176,7 +176,7 @@ class Long(Guide):
         would lack uncommitted changes, so the test commits the current files
         to a temporary repository."""
         clone = self.path("postbag")
-        for name in "include", "port", "src":
+        for name in "boards/host/examples", "include", "port", "src":
             shutil.copytree(os.path.join(pages.ROOT, name), f"{clone}/{name}")
         shutil.copy(os.path.join(pages.ROOT, "CMakeLists.txt"), clone)
         for words in ("init -b main", "add .", "-c user.name=test"
@@ -184,9 +184,8 @@ class Long(Guide):
             subprocess.run(["git", *words.split()], cwd=clone, check=True,
                            stdout=subprocess.DEVNULL)
         release, = re.findall(r"GIT_TAG (\w+)", pages.read("docs/guides/c.md"))
-        reader = Reader(self.folder, harness.POSTBAG, {
-            "/path/to/postbag/boards": f"{pages.ROOT}/boards",
-            "/path/to/postbag": clone, release: "main"})
+        reader = Reader(self.folder, harness.POSTBAG,
+                        {"/path/to/postbag": clone, release: "main"})
         self.addCleanup(reader.close)
         offline, online = pages.read("docs/guides/c.md").split("## Run it")
         reader.follow(offline)
