@@ -44,6 +44,7 @@ static void push_span(struct clock_history *h, struct clock_span span)
     }
     memmove(h->spans + 1, h->spans, (size_t)h->count++ * sizeof(span));
     h->spans[0] = span;
+    h->new_spans = (int)lesser(h->new_spans + 1, h->count);
 }
 
 static void begin_span(struct clock_history *h, struct clock_span span,
@@ -70,7 +71,8 @@ static void cut_off_span(struct clock_history *h)
     struct clock_span *span = &h->spans[0];
 
     if (span->state == CLOCK_DOUBTED)
-        postbag__doubts_add(&h->ranges, span->after, h->first.after);
+        postbag__doubts_add(&h->ranges, span->after,
+            postbag__doubts_find_end(h->ctx->db, span, &h->first));
     span->upto = h->count > 1 ? h->spans[1].upto : span->after;
     span->to_ms = h->count > 1 ? h->spans[1].to_ms : span->from_ms;
 }
@@ -103,6 +105,7 @@ static void begin_history(struct clock_history *h,
         h->stored_start_ms = last->start_ms;
         h->seen_seq = h->checked_seq = last->after;
         h->seen_ms = last->from_ms;
+        h->new_spans = 1;
         return;
     }
     if (is_unended)
@@ -337,8 +340,8 @@ static void review_doubts(struct clock_history *h, struct boot_start b)
     if (!h->has_looked_back && is_doubted(&h->first, b))
         look_back(h);
     h->has_changed |= h->is_open && !is_doubted(&h->spans[0], b);
-    for (int i = 0; i < h->count && !h->is_present_stored && !h->has_changed;
-         i++) {
+    for (int i = 0;
+         i < h->new_spans && !h->is_present_stored && !h->has_changed; i++) {
         const struct clock_span *span = &h->spans[i];
         int64_t upto = i == 0 ? h->seen_seq : span->upto;
 
@@ -369,6 +372,7 @@ static void note_doubts_written(struct clock_history *h, struct boot_start b)
     h->is_open = h->is_present_stored = is_doubted(&h->spans[0], b);
     h->stored_start_ms = h->spans[0].start_ms;
     h->checked_seq = h->spans[0].after;
+    h->new_spans = 1;
 }
 
 /* ---- saving ---- */

@@ -44,6 +44,7 @@ struct clock_history {
     int is_present_stored;        /* that is the present span */
     int64_t stored_start_ms;      /* the start of that span */
     int has_looked_back;          /* at the rows from before the first step */
+    int new_spans;       /* so many are not stored with their end yet */
     int64_t checked_seq; /* no row up to this one needs a further write */
 
     struct boot_start saved; /* this boot's row of outbox_boot */

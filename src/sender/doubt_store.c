@@ -159,3 +159,23 @@ int64_t postbag__doubts_find_boot(const struct sender_context *ctx,
 
     return found == 1 ? seq : lowest;
 }
+
+int64_t postbag__doubts_find_end(
+    struct db *db, const struct clock_span *old, const struct clock_span *first)
+{
+    int64_t seq = 0;
+
+    if (first->state != CLOCK_TRUSTED)
+        return first->after;
+    int found = SQL_FIND(db,
+        "SELECT seq FROM main.outbox WHERE seq > ?1 AND seq <= ?2"
+        " AND (created_ms BETWEEN ?3 AND ?3 + ?5"
+        " OR created_ms NOT BETWEEN ?4 AND ?4 + ?5) ORDER BY seq DESC",
+        SQL_INT(old->after), SQL_INT(first->after), SQL_INT(old->start_ms),
+        SQL_INT(first->start_ms), SQL_INT(first->from_ms + CLOCK_TOLERANCE_MS),
+        SQL_TO(&seq));
+
+    if (found < 0)
+        return first->after;
+    return found == 1 ? seq : old->after;
+}

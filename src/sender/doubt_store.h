@@ -63,5 +63,9 @@ int postbag__doubts_concern(struct db *db, int64_t after, int64_t upto);
  * looks no further back than the seq `lowest`, and returns that after an error. */
 int64_t postbag__doubts_find_boot(const struct sender_context *ctx,
     const struct clock_span *first, int64_t lowest);
+/* Returns the last seq that may belong to `old`, a span of this boot that has ended at some
+ * time before the relay's first span.  Only a trusted clock can have dated the later rows. */
+int64_t postbag__doubts_find_end(struct db *db, const struct clock_span *old,
+    const struct clock_span *first);
 
 #endif

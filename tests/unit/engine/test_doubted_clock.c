@@ -288,6 +288,25 @@ CASE(test_rows_between_two_runs_of_the_relay_get_the_true_time)
     assert_rows(0, 2, "server");
 }
 
+CASE(test_only_rows_from_before_ntp_are_marked_between_two_runs_of_the_relay)
+{
+    (void)d;
+    for (int sign = -1; sign <= 1; sign += 2) {
+        int first = world.row_count;
+
+        reboot(0);
+        start_with_the_time(sign * 3 * HOUR_MS);
+        stop_relay();
+        put_unchecked();
+        synchronize();
+        put_unchecked();
+        start_relay();
+        live_ms(2000);
+        assert_rows(first, first + 2, "unsynced");
+        assert_rows(first + 2, first + 4, "");
+    }
+}
+
 /* The row's time fits the first clock too. */
 CASE(test_step_between_two_runs_of_the_relay_gives_no_wrong_time)
 {
@@ -379,14 +398,40 @@ CASE(test_gateway_with_ntp_stores_no_doubt)
     assert_rows(6, 8, "");
 }
 
+static void count_writes(void)
+{
+    sql_run(world.d->t.app,
+        "CREATE TABLE writes(x); CREATE TRIGGER note AFTER INSERT"
+        " ON outbox_doubt BEGIN INSERT INTO writes VALUES (1); END");
+}
+
+/* The relay sees such a row only together with the change, so it is in two spans. */
+CASE(test_row_beside_a_change_of_the_clock_causes_no_endless_writes)
+{
+    set_clock(-3 * HOUR_MS);
+    start_cut_off();
+    put_unchecked();
+    count_writes();
+    for (int i = 0; i < 3; i++) {
+        if (i < 2)
+            set_clock(i * HOUR_MS);
+        else
+            synchronize();
+        put_unchecked();
+        sql_run(d->t.app, "DELETE FROM writes");
+        put_unchecked();
+        stop_relay();
+        start_cut_off();
+        assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM writes"), 0);
+    }
+}
+
 CASE(test_more_rows_restarts_and_small_steps_write_no_further_doubt)
 {
     set_clock(-3 * HOUR_MS);
     start_cut_off();
     put_unchecked();
-    sql_run(d->t.app,
-        "CREATE TABLE writes(x); CREATE TRIGGER note AFTER INSERT"
-        " ON outbox_doubt BEGIN INSERT INTO writes VALUES (1); END");
+    count_writes();
     for (int i = 0; i < 20; i++) {
         set_clock(-3 * HOUR_MS + i % 2 * 700);
         live_ms(1100);
