@@ -125,6 +125,9 @@ int old_name_check(const struct plan *p)
     postbag_admin_close(admin);
     if (err != POSTBAG_OK)
         return cli_fail(p->db, &why);
+    /* If no relay has had a name, only receipts give the topics a meaning. */
+    if (s.last[0] == '\0' && !p->has_receipts)
+        return CLI_OK;
     const char *old = old_name(&s, p->name);
     if (old[0] == '\0')
         return CLI_OK;

@@ -103,6 +103,13 @@ class Rename(test_command.Case):
         self.wait_for_state(topic, state)
         relay.end()
 
+    def test_first_setup_without_receipts_is_no_rename(self) -> None:
+        self.db_path = str(Path("own.db").absolute())
+        self.postbag("init", self.db_path)
+        self.put_urgent("gw/evt/door")
+        self.postbag("setup", self.mosquitto.uri(), "--offline", "--name=gw1",
+                     "--no-receipts", "--db", self.db_path, "-c", "own.ini")
+
     def test_advice_delivers_unconfirmed_and_unsent_messages(self) -> None:
         self.put_urgent("gw/bench7/a")
         # The broker drops it for lack of a subscriber.
