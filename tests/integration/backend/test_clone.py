@@ -146,6 +146,18 @@ class Starts(OnSqlite):
                 self.call("recover", "--timeout=0.001", "--db", self.copy,
                           code=6)
 
+    def test_restart_of_the_broker_is_not_taken_for_the_original(self):
+        self.back_up()
+        before = self.mosquitto.err().count("Sending CONNACK")
+        worker = self.start_on(self.copy, until="", program=tuned(PATIENT))
+        self.mosquitto.wait_err("Sending CONNACK", before + 1)
+        self.mosquitto.wait_err("Received PINGREQ")
+        self.mosquitto.end()
+        worker.wait_err("cannot use the broker")
+        self.mosquitto.restart()
+        worker.wait_err("subscribed")
+        self.assertNotIn(YIELDING, worker.err())
+
     def test_each_consumer_has_its_own_trial(self):
         other = "--consumer=other", "--handler=app:store"
         self.start_on(self.url, *other).end()

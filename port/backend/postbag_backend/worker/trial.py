@@ -12,6 +12,7 @@ workers make no trial, nor does a snapshot under ten minutes old with its seal.
 """
 import contextlib
 import logging
+import socket
 import time
 from collections.abc import Callable
 
@@ -26,6 +27,17 @@ STEP_S = 0.25
 # The pause doubles, because a trial succeeds if the live worker is just away.
 FIRST_PAUSE_S, LONGEST_PAUSE_S = 60, 960
 log = logging.getLogger(__name__)
+
+
+def _is_listening(endpoint: Endpoint) -> bool:
+    """A broker that stops has ended all connections. It then refuses a new
+    one, or ends that too."""
+    try:
+        with socket.create_connection((endpoint.host, endpoint.port),
+                                      STEP_S) as probe:
+            return bool(probe.recv(1))
+    except OSError as error:
+        return isinstance(error, TimeoutError)
 
 
 class Trial:
@@ -59,7 +71,7 @@ class Trial:
             link.open(endpoint, subscribes=False)
             while not (link.is_accepted or self._watchdog.stop_by):
                 link.poll(STEP_S)
-            if not self._lasts(link):
+            if not self._lasts(link, endpoint):
                 return True
             stack.pop_all()
         self._link = link
@@ -70,11 +82,13 @@ class Trial:
         link, self._link = self._link, None
         return link
 
-    def _lasts(self, link: broker.Connection) -> bool:
+    def _lasts(self, link: broker.Connection, endpoint: Endpoint) -> bool:
         for _ in range(round(TRIAL_S / STEP_S)):
             if self._watchdog.stop_by:
                 return False
             if not link.stays_open(STEP_S):
+                if not _is_listening(endpoint):
+                    raise broker.Lost("it has stopped")
                 self._pause()
                 return False
         return True
