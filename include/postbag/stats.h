@@ -99,7 +99,7 @@ enum postbag_pressure_level {
  *
  * Only this call reveals a step that hangs on storage.  A healthy step can be
  * slow too, so use a threshold of minutes.  This call misses a hung handler, so
- * feed a watchdog only if postbag_begin() succeeds too (docs/guides/c-product.md).
+ * feed a watchdog only if postbag_begin() succeeds too (docs/guides/c.md).
  * @return seconds; 0 if the thread is on time, no thread runs, or p is NULL
  * @note Any thread.  Does not block.
  */

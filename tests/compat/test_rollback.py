@@ -263,7 +263,7 @@ class SmallDisk(Case):
         # At its start, the relay shrinks the spare file, and then grows the
         # database file into the freed space. Wait for the second step. If the
         # relay were killed before it, plain SQL could take that space and
-        # stall any relay, as docs/rare-cases.md says.
+        # stall any relay, as docs/storage.md says.
         rig.wait_for(lambda: os.path.getsize(self.db_path) > DISK_BYTES // 3,
                      "the database file grows")
         return relay
