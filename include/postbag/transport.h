@@ -381,7 +381,7 @@ struct postbag_transport {
  *
  * If a message breaks a limit, a broker may drop the message or close the
  * connection, without saying which message it was.  So Postbag checks the limits
- * in advance (docs/brokers.md):
+ * in advance (docs/clouds.md):
  * - At a put, every writer checks the topic, the size and RETAIN.
  * - postbag_open() checks the option `window`.  It also asks the transport to
  *   check the keep-alive interval, the MQTT version and the client ID.
