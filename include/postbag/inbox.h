@@ -99,7 +99,8 @@ struct postbag_action {
         which the sender sees as `unknown`.  It is never called again. */
     postbag_handler run;
     /** Optional.  A handler that stores a success, and may reply.  After a storage
-        error or with a full outbox, it is called again. */
+        error or with a full outbox, it is called again.  If it rejects the command,
+        the sender sees `unknown`. */
     postbag_handler record;
     /** Optional.  Takes the place of `run` after a kill, up to three times.  It asks
         the hardware what has happened, and returns as `run` would have.  A counter in
@@ -115,7 +116,10 @@ struct postbag_action {
  * The action gets its own thread and connection, as a slow part does.  That takes three
  * descriptors and up to 1 MiB of RAM, so raise RLIMIT_NOFILE for hundreds of actions.
  *
- * - No action begins until a relay has checked the database for a restore.
+ * - No action begins until a relay of 0.13.0 or later has checked the database for a
+ *   restore.  Commands wait meanwhile, and can expire.
+ * - A command that waits for a busy action still expires at its deadline.  To keep a
+ *   movement from ending late, pass cmd->expires_in_ms on to your driver.
  * - Only the action answers its command.  To watch its commands, give a second consumer
  *   the same filter.  With yield_to_narrower, a narrower filter takes them away.
  * - A hung action raises no alarm, but `postbag status` shows it.  Discarding its command
@@ -129,7 +133,8 @@ struct postbag_action {
  * @return POSTBAG_OK, EINVAL, ESTATE (running), EBUSY (another program has actions on
  *         this database), EIO, EVERSION, ENOMEM.  The log has the cause.
  * @note The thread that opened the engine.  Waits for up to 1 s.  postbag_stop() and
- *       postbag_close() wait for running actions.
+ *       postbag_close() wait for running actions, and handle no command meanwhile, so
+ *       none can stop the action.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_on_action(
     struct postbag *p, const char *name, const struct postbag_action *action);
@@ -144,7 +149,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_action(
  * transaction.  An engine moves this *kept reply* to the outbox when there is
  * room.  The reply's ttl_ms counts from this call.  Kept replies count against
  * inbox_max_rows and inbox_max_bytes.  Messages that you put later can overtake
- * them.
+ * them.  If the disk is full and hundreds of replies are kept, further commands wait.
  * @return as postbag_reply(), but never EFULL
  */
 POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,

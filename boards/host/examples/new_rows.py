@@ -11,6 +11,7 @@ from typing import Any
 
 import postbag
 
+# Leave large columns out: without WAL mode, a long read delays the program.
 TABLE, COLUMNS = "reading", "at, sensor, celsius"
 CURSOR = f"queued_{TABLE}"
 BATCH = 100

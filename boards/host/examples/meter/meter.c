@@ -113,7 +113,8 @@ static sqlite3_stmt *prepare(struct postbag_writer *w,
     return s;
 }
 
-/* Replies with the command's reqId, and with "ok" or the cause of a failure. */
+/* Replies with the command's reqId, and with "ok" or the cause of a failure.
+ * json_extract rounds an integer reqId that does not fit into 64 signed bits. */
 static enum postbag_outcome reply(struct postbag_writer *w,
     const struct postbag_command *cmd, const char *result)
 {

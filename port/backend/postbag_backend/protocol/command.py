@@ -12,6 +12,8 @@ from .topics import Topics
 SOURCE = "postbag-backend"
 # On the wire, for the commands without a key. So on the gateway, they wait for
 # an earlier one's retries in the same consumer, even if that was cancelled.
+# If two consumers get a command, the first reply settles it. The next one is
+# then sent while the other consumer may still be at work.
 SHARED_KEY = SOURCE
 DEFAULT_MAX_BYTES = 65536  # the gateways' default max_payload
 MAX_LEVELS = 200  # mosquitto disconnects a client for a deeper topic
