@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
--- docs/backend/README.md describes the public tables. sqlite.py and
+-- docs/backend/tables.md describes the public tables. sqlite.py and
 -- postgresql.py define the macros in braces.
 CREATE TABLE postbag_version(version integer NOT NULL);
 
