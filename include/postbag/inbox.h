@@ -122,13 +122,13 @@ struct postbag_action {
  *   movement from ending late, pass cmd->expires_in_ms on to your driver.
  * - Only the action answers its command.  To watch its commands, give a second consumer
  *   the same filter.  With yield_to_narrower, a narrower filter takes them away.
- * - A hung action raises no alarm, but `postbag status` shows it.  Discarding its command
- *   does not stop it, and loses its result.
+ * - A hung action raises no alarm on the gateway, but `postbag status` shows it.
+ *   Discarding its command does not stop it, and loses its result.
  * - The lock file DATABASE-actions guards only one database, so lock the hardware too.
  * - If you remove an action, a command that it had begun becomes `unknown`, and its
  *   waiting commands go to the handler.  If no program has that handler any more, run
- *   `UPDATE inbox_action SET is_registered = 0, checked_version = NULL`, or no other
- *   consumer can answer them.
+ *   `UPDATE inbox_action SET is_registered = 0, checked_version = NULL`.  Until then, no
+ *   other consumer can answer commands of that name.
  * @param action  copied
  * @return POSTBAG_OK, EINVAL, ESTATE (running), EBUSY (another program has actions on
  *         this database), EIO, EVERSION, ENOMEM.  The log has the cause.

@@ -7,8 +7,8 @@
  * These are flaws:
  * - A path has the wrong type, such as a folder in ca_file or a file in ca_path.
  * - A certificate or key is DER, PKCS#12 or UTF-16, or is larger than 1 MiB.
- * - A key stands where a certificate belongs, or the reverse.  But a file for both
- *   may have only its key so far.
+ * - A key stands where a certificate belongs, or the reverse.  But a file that is named
+ *   as both may still lack its certificate.
  * - An encrypted key lacks key_password.  A wrong key_password is no flaw.
  * - A pkcs11: URI names a module, or has invalid percent-encoding in its PIN.
  *

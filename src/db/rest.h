@@ -12,7 +12,8 @@
  * disk has no slow transactions, and so no rests.
  *
  * A relay or consumer that has waited for the lock commits as soon as it is free, even
- * in a rest.  Two relays that mark messages as dead can so hold up a commit for 7 s.
+ * in a rest.  On a poor card, two relays that both mark one message after another as dead
+ * can therefore hold up the application's commit for 7 s.
  */
 #ifndef POSTBAG_SRC_DB_REST_H
 #define POSTBAG_SRC_DB_REST_H

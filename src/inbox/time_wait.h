@@ -17,9 +17,10 @@
  *   is one, and that falls behind by 17 s a day.
  * - The command's wait for a missing version ends before the server answers.
  * - CLOCK_BOOTTIME does not count a suspend.
+ * - The clock is slow, but counts as synchronized.
  * - The command has waited through a reboot, and the clock then looks right.  It does if
- *   the time was saved after the arrival, or if both boots began within a minute of the
- *   same time, which looks like a container's restart.
+ *   the time was saved after the arrival.  It also does once it has passed the arrival, if
+ *   both boots began within a minute of the same time, as after a container's restart.
  * - The command is forwarded.  That applies the lifetime and the rule for reboots, but
  *   does not compare expirytime with the clock.
  */

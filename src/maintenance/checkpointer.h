@@ -21,7 +21,8 @@
  * pin begins a few milliseconds after the engine starts, and until then there is no
  * protection.  Beside Litestream (tried with 0.5.10), the pin makes the WAL grow.
  *
- * If another process's sync has failed, a checkpoint follows the relay's next sync.
+ * After an I/O error in a sync, a power cut can undo later commits until the next complete
+ * checkpoint.  If the error hit another process, that follows the relay's next sync.
  *
  * The option checkpoint_frames sets the WAL length at which we checkpoint.  Its
  * default is below SQLite's own threshold of 1000 frames, so other connections

@@ -27,8 +27,8 @@
  * discarded_store.h keeps the discarded ones from being sent.
  *
  * The counts can be too high:
- * - With receipts, a restart or a resend can count a summary's message again, because
- *   the relay cannot see that it was never sent.
+ * - With receipts, a restart or a resend can count a message again if only a summary has
+ *   it, because the relay cannot see that it was never sent.
  * - A message without a PUBACK can count although the broker has it.
  * - A detach counts all messages above the saved cursor, even delivered ones.  In each
  *   lane where it drops any, messages that await a receipt become dead instead.

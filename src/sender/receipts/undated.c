@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Decides which rows wait for the server's time, and which get it by a resend.
  * time_question.h has the waits themselves.  A raw row waits only behind others of its
- * priority.  If a bulk row without a TTL leaves `unset` after the back end has been silent
- * for 5 s, our back end waits for its resend, which has the time. */
+ * priority.  A bulk row without a TTL may be sent with the mark `unset` after the back end
+ * has been silent for 5 s.  Our back end then waits for its resend, which has the time. */
 #include "sender/receipts/receipts.h"
 
 #include "base/moment.h"

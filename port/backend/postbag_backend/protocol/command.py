@@ -10,8 +10,9 @@ from . import structured
 from .topics import Topics
 
 SOURCE = "postbag-backend"
-# On the wire, for the commands without a key. So on the gateway, they wait for
-# an earlier one's retries in the same consumer, even if that was cancelled.
+# On the wire, for binary commands without a key or version. So on the gateway,
+# they wait for an earlier one's retries in the same consumer, even if that was
+# cancelled.
 # If two consumers get a command, the first reply settles it. The next one is
 # then sent while the other consumer may still be at work.
 SHARED_KEY = SOURCE

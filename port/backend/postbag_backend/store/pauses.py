@@ -6,8 +6,9 @@ are postponed without an attempt. One message alone never causes a pause,
 because its retry comes after the gateway is no longer watched.
 
 Until its pause, a gateway delays the others by twice `--handler-timeout`. A
-handler that ends the process costs six restarts instead: with the defaults and
-the systemd unit, 3 minutes, or 6.5 if it hangs and cannot be interrupted.
+handler that ends the process, or that cannot be interrupted, costs six
+restarts instead. With the defaults and the systemd unit, those take 3 or 6.5
+minutes respectively.
 """
 import logging
 import time

@@ -27,17 +27,19 @@ withdrawals.py asks for it, and unsent.py has the cases that can do without.
 OF_OLD_BOARD and `may_deny` keep a replacement from running or denying what its
 predecessor may have run.
 
-A command that has run can still show as `expired` after these restores:
+After a restore, a command that runs can show as `expired` in these cases:
 
 - A worker or `cancel` ends it on a snapshot, before `recover` is run. The
   resent reply corrects the state later.
 - The snapshot is under 20 s old, `recover` ran in the week before it, and
   PostgreSQL has not restarted since.
-- The restore revives a command that was cancelled without a deadline or by
-  `forget`, or that was too large for a limit that has been raised since.
-- The restore has removed it, and the doubt ends without its reply. It is then
-  inserted again before its deadline, and ends unsent. A later insert does the
-  same if the board was replaced in between, and `recover` was then run.
+- The restore revives a cancelled command that has no deadline, one that
+  `forget` has cancelled, or one that exceeded a limit which is higher now.
+- An expired id is inserted again, with a later deadline.
+- The restore has removed the command, and the doubt ends without its reply. It
+  is then inserted again before its deadline, and ends unsent. An insert after
+  the deadline does the same if the board was replaced between the doubt's end
+  and that deadline, and `recover` was then run.
 - The backup does not know the gateway, whose board has been replaced.
 """
 from collections.abc import Iterable
