@@ -158,6 +158,12 @@ class Starts(OnSqlite):
         worker.wait_err("subscribed")
         self.assertNotIn(YIELDING, worker.err())
 
+    def test_clone_yields_although_only_a_proxy_reaches_the_broker(self):
+        self.back_up()
+        self.start_on(self.url)
+        self.start_on(self.copy, until=YIELDING, program=tuned(
+            PATIENT, "trial._is_listening = lambda _: False"))
+
     def test_each_consumer_has_its_own_trial(self):
         other = "--consumer=other", "--handler=app:store"
         self.start_on(self.url, *other).end()

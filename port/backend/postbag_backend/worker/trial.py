@@ -50,6 +50,8 @@ class Trial:
         self._link: broker.Connection | None = None  # which has passed
         self._beat_ms: int | None = None  # the consumer's, at the last trial
         self._pause_s, self._pause_end = FIRST_PAUSE_S, 0.0
+        # Only one trial is excused, since a proxy may hide a live broker.
+        self._is_excused = False
 
     def must_wait(self, db: Database, endpoint: Endpoint) -> bool:
         """Call this before the worker's first heartbeat, which records the
@@ -87,7 +89,8 @@ class Trial:
             if self._watchdog.stop_by:
                 return False
             if not link.stays_open(STEP_S):
-                if not _is_listening(endpoint):
+                if not (self._is_excused or _is_listening(endpoint)):
+                    self._is_excused = True
                     raise broker.Lost("it has stopped")
                 self._pause()
                 return False
