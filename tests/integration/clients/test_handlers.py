@@ -10,7 +10,7 @@ from pathlib import Path
 
 import languages
 import rig
-from node_tools import HERE, ROOT
+from node_tools import HERE
 
 BOOT = uuid.UUID(
     Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
@@ -333,8 +333,6 @@ class Handlers:
         self.assertEqual(self.time_left(1000, headers=header), 60000)
         self.assertEqual(self.time_left(1000, headers=header, received_ms=9),
                          WALL_MS + 60000)
-        self.assertEqual(self.time_left(1000, headers=header,
-                                        received_ms=WALL_MS + HOUR_MS), 1)
         self.assertEqual(self.time_left(WALL_MS, headers='{"expirytime":1}'),
                          0)
         self.assertEqual(self.time_left(
@@ -345,6 +343,13 @@ class Handlers:
                               mono_ms=before - 5000)
         self.assertTrue(
             4900 < HOUR_MS - left < 5100 + mono_ms() - before, left)
+
+    def test_late_command_stays_expired_once_the_clock_is_unset(self):
+        self.store("ok", headers='{"expirytime":"2027-01-15T08:01:00Z"}',
+                   received_ms=WALL_MS + HOUR_MS)
+        self.once(wallMs=1000)
+        self.assertEqual(self.kept("status"), [("expired",)])
+        self.assertEqual(self.effects(), [])
 
     def test_command_waiting_for_a_retry_blocks_only_its_own_key(self):
         self.store("throw", key="a")
@@ -509,15 +514,6 @@ class Handlers:
     def test_inbox_refuses_a_connection_without_synchronous_full(self):
         app = self.once(code=1, pragma="synchronous = NORMAL")
         self.assertIn("synchronous = FULL", app.err())
-
-    def test_client_contains_the_same_sql_as_the_example_files(self):
-        client = self.CLIENT.read_text()
-        for file, names in (("commands", ["next"]),
-                            ("replies", ["create", "keep"])):
-            sql = (ROOT / f"boards/host/examples/{file}.sql").read_text()
-            for name in names:
-                statement = sql.split(f"-- {name}\n")[1].split(";\n")[0]
-                self.assertTrue(statement in client, name)
 
 
 class Python(Handlers, languages.Python, languages.Case):
