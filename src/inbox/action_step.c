@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/action_step.h"
 
-#include <stdio.h>
+#include <string.h>
 
 #include "base/error.h"
 #include "base/utf8.h"
@@ -11,27 +11,19 @@
 #include "outbox/writer.h"
 
 static int refuse_action(struct handling *h, const struct inbox_row *row,
-    const struct action_refusal *why)
+    const struct inbox_refusal *why)
 {
-    struct outcome o = {.is = POSTBAG_REJECT,
-        .is_uncounted = 1,
-        .status = why->status,
-        .is_harmless = why->is_harmless};
+    struct outcome o = postbag__result_of_refusal(why);
 
-    (void)snprintf(o.reason, sizeof(o.reason), "%s", why->reason);
-    (void)postbag__fail(&o.why, POSTBAG_OK, "%s", why->error);
+    o.is_harmless = strcmp(why->status, "failed") != 0;
     return postbag__result_failed(h, row, &o);
 }
 
 int postbag__action_step_claim(struct handling *h, const struct action *a,
     const struct inbox_row *row, const struct inbox_now *at)
 {
-    static const char no_deadline[] = "an action needs a deadline";
     const struct postbag_port *port = h->config.port;
 
-    if (postbag__inbox_command(row, *at).expires_in_ms == 0)
-        return refuse_action(h, row,
-            &(struct action_refusal){"rejected", no_deadline, no_deadline, 1});
     postbag__finish(&h->selected);
     int err = postbag__handler_end(h, postbag__action_claim(&h->db, row, at));
     if (err == POSTBAG_OK)
@@ -63,7 +55,7 @@ static int begin_action(
     at = postbag__handling_now(h);
     if (row->attempts == 0 && postbag__inbox_is_expired(row, &at))
         return refuse_action(h, row,
-            &(struct action_refusal){"expired", INBOX_COMMAND_EXPIRED, "", 1});
+            &(struct inbox_refusal){"expired", "", INBOX_COMMAND_EXPIRED});
     return postbag__handler_call_slow(h, &a->consumer, row);
 }
 
@@ -71,7 +63,7 @@ int postbag__action_step(
     struct handling *h, const struct action *a, int *did_out)
 {
     struct inbox_now at = postbag__handling_now(h);
-    struct action_refusal refusal;
+    struct inbox_refusal refusal;
     struct inbox_row row;
     int step =
         postbag__action_next(&h->db, &h->selected, a, &at, &row, &refusal);

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
+#include "inbox/statements.h"
 #include "schema/on_demand_sql.h"
-#include "schema/restored.h"
 
 void postbag__fetch_record_path(const struct db *db, char out[FETCH_PATH_BYTES])
 {
@@ -72,7 +72,7 @@ int postbag__fetch_record_judge(struct db *db, const struct postbag_port *port,
     /* clang-format off */
     int found = SQL_FIND(db,
         "SELECT upto < ?1 AND attempts = 0 AND token = ?2"
-        " AND " FETCH_IS_CURRENT("?3") " AND NOT " WAS_RESTORED("?1")
+        " AND " FETCH_IS_CURRENT("?3") " AND NOT " INBOX_WAS_RESTORED("?1")
         " FROM main.inbox JOIN main.inbox_fetch USING (consumer)"
         " WHERE arrival = ?1 AND upto NOT NULL",
         SQL_INT(arrival), SQL_BLOB(token, sizeof(token)), SQL_BLOB(boot, 16),

@@ -222,6 +222,18 @@ static int finish_dead(
                : err;
 }
 
+struct outcome postbag__result_of_refusal(const struct inbox_refusal *why)
+{
+    struct outcome o = {.is = POSTBAG_REJECT,
+        .is_uncounted = 1,
+        .status = why->status,
+        .is_harmless = strcmp(why->status, "rejected") == 0};
+
+    (void)snprintf(o.reason, sizeof(o.reason), "%s", why->reason);
+    (void)postbag__fail(&o.why, POSTBAG_OK, "%s", why->error);
+    return o;
+}
+
 int postbag__result_failed(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {

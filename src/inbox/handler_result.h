@@ -26,6 +26,9 @@ int postbag__result_count_first(
  * a storage error has kept the attempt's result from being stored. */
 int postbag__result_undo_count(struct handling *h);
 
+/* The result borrows why->status. */
+struct outcome postbag__result_of_refusal(const struct inbox_refusal *why);
+
 /* Rolls back, then records the failure in a new transaction.
  * - If the command is dead, the commit is synced.  Later commands of its key may
  *   then run, so a power cut must not bring the command back.

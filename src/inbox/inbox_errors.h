@@ -2,7 +2,8 @@
 /*
  * The values of the column inbox.error that have a meaning to the code.  Other
  * releases read this column too, so the values are part of the database format.
- * Below, "..." means that more text may follow.
+ * statements.sql has those that the clients use too.  Below, "..." means that more text
+ * may follow.
  *
  *   What happened to the command        state  error
  *   its attempt has left no result      due    INBOX_CRASHED
@@ -22,12 +23,7 @@
 
 #include <string.h>
 
-#define INBOX_CRASHED "the process ended while the handler ran"
-#define INBOX_CRASHED_AGAIN INBOX_CRASHED ", twice in a row"
-/* SQL for the number of recorded crashes in a row: 0, 1 or 2. */
-#define INBOX_CRASHES \
-    "CASE error WHEN '" INBOX_CRASHED "' THEN 1 WHEN '" INBOX_CRASHED_AGAIN \
-    "' THEN 2 ELSE 0 END"
+#include "inbox/statements.h"
 
 /* Returns the error as people should read it.  INBOX_CRASHED is stored before an
  * attempt begins, so a command that has it may well be running. */
@@ -41,18 +37,12 @@ static inline const char *inbox_error_shown(const char *error)
 
 #define INBOX_UNSTARTED "no attempt has started: "
 
-/* No code reads these two. */
-#define INBOX_RESTORED "the database was restored"
-#define INBOX_ACTION_INTERRUPTED "the action was interrupted"
-
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
 
 /* If a message expires while it waits to be forwarded between brokers, its error is
  * just INBOX_EXPIRED.  An expired command gets the longer INBOX_COMMAND_EXPIRED. */
 #define INBOX_EXPIRED "expired"
-#define INBOX_COMMAND_EXPIRED \
-    INBOX_EXPIRED ": it was valid for a shorter time than it waited"
 /* A handler's own error may begin with "expired" too, but it always counts an attempt.
  * A program in plain SQL words the rest of the text itself. */
 #define INBOX_HAS_EXPIRED \
@@ -80,7 +70,6 @@ static inline int inbox_error_is_no_id(const char *error)
 
 #define INBOX_DROPPED "dropped: "
 
-#define INBOX_REPLY_TOO_LARGE "reply too large to store"
 #define INBOX_REPLY_DELETED "reply deleted"
 #define INBOX_HAS_LOST_REPLY "error = '" INBOX_REPLY_DELETED "'"
 

@@ -11,6 +11,7 @@
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
 #include "inbox/retained.h"
+#include "inbox/statements.h"
 
 enum {
     BATCH_ROWS = 64,
@@ -213,7 +214,7 @@ int postbag__inbox_discard_dead(
     struct db *db, const struct moment *now, int64_t upto, int64_t rows)
 {
     return SQL_RUN(db,
-        "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
+        "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK INBOX_SHRINK
         ", processed_ms = ?3, boot = ?4, mono_ms = ?5,"
         " error = '" INBOX_DROPPED "' || ifnull(error, 'dead')"
         " WHERE arrival IN (SELECT arrival FROM main.inbox WHERE state = 'dead'"

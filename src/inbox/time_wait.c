@@ -10,6 +10,7 @@
 #include "db/db.h"
 #include "inbox/actions/actions.h"
 #include "inbox/consumers.h"
+#include "inbox/statements.h"
 
 /* SQL that is true if the row's due_ms ends a wait for the time.  A retry has an error. */
 #define IS_WAITING " state = 'due' AND attempts = 0 AND error IS NULL"
@@ -193,7 +194,7 @@ static int review_rows(const struct lease *lease, int may_write)
         return queued;
     int claimed = review_each(&v, &s,
         SQL_SELECT(lease->db, &s,
-            REVIEWED " AND attempts = 0 AND " ACTION_IS_CLAIMED,
+            REVIEWED " AND attempts = 0 AND " INBOX_IS_CLAIMED,
             SQL_BLOB(v.now.boot, 16), SQL_INT(v.now.mono_ms)));
 
     return claimed != 0 ? claimed : queued;

@@ -3,7 +3,7 @@
  * Remembers which commands were in a database that may have gone back in time.  Such a
  * command may have run after the backup, whatever its row says.  So no reply may deny
  * it (inbox/replies/failure.h), and it does not run if it may run only once.  Commands
- * that arrive later are not affected.
+ * that arrive later are not affected.  INBOX_WAS_RESTORED tests a command.
  *
  * Four facts show that a database may have gone back:
  * - It is older than its witness, or comes from elsewhere (maintenance/witness.h).
@@ -16,13 +16,6 @@
 
 #include "db/db.h"
 #include "schema/meta_keys.h"
-
-/* SQL that is 1 if the command `arrival` was in such a database, and otherwise 0.  An
- * inbox that was created anew counts from 1 again, and so ends below the noted number. */
-#define WAS_RESTORED(arrival) \
-    "EXISTS (SELECT 1 FROM main.outbox_meta WHERE key = '" META_INBOX_RESTORED \
-    "' AND value BETWEEN " arrival \
-    " AND (SELECT max(arrival) FROM main.inbox))"
 
 /* A query for a number that only a restore lowers.  Its low bits count the commands that
  * have ended.  Only a requeue lowers that count, and it raises the high bits. */

@@ -26,6 +26,19 @@ class Checks(unittest.TestCase):
         self.assertEqual(code, 1, output)
         self.assertIn(finding, output)
 
+    def test_embed_check_reports_each_stale_copy(self):
+        source = "src/inbox/statements.sql"
+        copies = ("src/inbox/statements.h", "port/python/postbag.py",
+                  "port/node/postbag.js", "boards/host/examples/commands.sql",
+                  "boards/host/examples/replies.sql")
+        files = {name: (HERE.parents[1] / name).read_text()
+                 for name in (source, *copies)}
+        command = HERE / "embed.py", "."
+        self.assertEqual(self.check(files, *command), (0, ""))
+        files[source] = files[source].replace("'due'", "'new'")
+        for name in copies:
+            self.assert_finds(f"{name} differs", files, *command)
+
     def test_structure_check_reports_each_forbidden_dependency(self):
         send = "void f(void) { t->send(t); }\n"
         for finding, files in {

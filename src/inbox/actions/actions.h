@@ -2,8 +2,8 @@
 /*
  * Actions: commands of the consumer ACTION_CONSUMER that move hardware at most once.
  *
- * The program's part is in registry.c and turn.c, and the Python and Node clients have the
- * same statements.  The relay's part, for programs in any language, is in watch.c.
+ * The program's part is in registry.c and turn.c, which share statements.sql with the Python
+ * and Node clients.  The relay's part, for programs in any language, is in watch.c.
  *
  * When an action's command has its turn in the consumer's queue, it is *claimed* instead of
  * handled.  No handler or puller of any release takes a claimed row, and it holds up no
@@ -46,11 +46,6 @@ struct lease;
 /* A program with actions locks the file of this suffix.  A second copy would take a
  * running action for an interrupted one. */
 #define ACTION_LOCK_SUFFIX "-actions"
-
-/* SQL that selects the commands which actions have claimed. */
-#define ACTION_IS_CLAIMED \
-    "consumer = '" ACTION_CONSUMER "' AND due_boot = zeroblob(16)" \
-    " AND due_ms NOT NULL AND state = 'claimed'"
 
 /* SQL that is true if a command on `topic` has the name `name`, as in postbag_command. */
 #define ACTION_REST(topic) "substr(" topic ", instr(" topic ", '/') + 1)"
@@ -130,18 +125,11 @@ enum action_step {
     ACTION_REFUSE /* the command ends without a call of `run` or `recover` */
 };
 
-struct action_refusal {
-    const char *status;
-    const char *error;
-    const char *reason; /* for the sender; may be empty */
-    int is_harmless;
-};
-
 /* Selects the action's next command, and returns its enum action_step, or an error.  It
  * writes nothing.  *row borrows its strings from `s`; finish `s` in every case. */
 POSTBAG_CHECK int postbag__action_next(struct db *db, struct stmt *s,
     const struct action *a, const struct inbox_now *now, struct inbox_row *row,
-    struct action_refusal *refusal);
+    struct inbox_refusal *refusal);
 /* Like postbag__action_next, outside a transaction.  It logs one warning if the step has
  * been ACTION_WAIT for some seconds. */
 POSTBAG_CHECK int postbag__action_peek(struct db *db, struct action *a,

@@ -8,6 +8,7 @@
 #include "db/db.h"
 #include "db/file_lock.h"
 #include "inbox/actions/actions.h"
+#include "inbox/statements.h"
 #include "outbox/writer.h"
 #include "postbag/transport.h"
 #include "schema/on_demand_sql.h"
@@ -171,10 +172,7 @@ int postbag__actions_register(struct actions *all, struct db *db)
     if (err == POSTBAG_OK)
         err = clear_names(db, !all->is_registered);
     for (struct action *a = all->first; a && err == POSTBAG_OK; a = a->next)
-        err = SQL_RUN(db,
-            "INSERT INTO main.inbox_action(name, is_registered) VALUES (?1, 1)"
-            " ON CONFLICT DO UPDATE SET is_registered = 1",
-            SQL_TEXT(a->name));
+        err = SQL_RUN(db, STATEMENT_REGISTER, SQL_TEXT(a->name));
     err = postbag__db_end(db, err);
     if (err == POSTBAG_OK)
         all->is_registered = 1;

@@ -6,12 +6,13 @@
 #include "db/db.h"
 #include "db/file_lock.h"
 #include "inbox/actions/actions.h"
+#include "inbox/statements.h"
 #include "outbox/row.h"
 
 #define WITH_RUN \
     " FROM main.inbox i LEFT JOIN main.inbox_action a" \
     " ON a.arrival = i.arrival AND a.mono_ms NOT NULL AND attempts > 0" \
-    " WHERE " ACTION_IS_CLAIMED
+    " WHERE " INBOX_IS_CLAIMED
 
 int postbag__actions_survey(
     struct db *db, const struct moment *now, struct action_survey *out)

@@ -6,12 +6,9 @@
 
 #include "db/db.h"
 #include "inbox/actions/actions.h"
-#include "schema/restored.h"
+#include "inbox/statements.h"
 
-/* The limit on calls of `recover`, which may be what ends the process. */
-enum { MOST_RECOVERIES = 3, WARN_AFTER_MS = 5000 };
-
-#define NO_RELAY "no relay of release 0.13.0 or later was running"
+enum { WARN_AFTER_MS = 5000 };
 
 int postbag__action_claim(
     struct db *db, const struct inbox_row *row, const struct inbox_now *now)
@@ -19,10 +16,8 @@ int postbag__action_claim(
     int64_t left_ms = (int64_t)postbag__inbox_command(row, *now).expires_in_ms;
 
     assert(left_ms > 0);
-    return SQL_RUN(db,
-        "UPDATE main.inbox SET state = 'claimed', attempts = 0, error = NULL,"
-        " due_boot = zeroblob(16), due_ms = ?2 WHERE arrival = ?1",
-        SQL_INT(row->arrival), SQL_INT(now->mono_ms + left_ms));
+    return SQL_RUN(db, STATEMENT_CLAIM, SQL_INT(row->arrival),
+        SQL_INT(now->mono_ms), SQL_INT(left_ms));
 }
 
 /* Returns ACTION_REGISTER, ACTION_WAIT, ACTION_BEGIN or an error. */
@@ -45,43 +40,18 @@ static int read_standing(struct db *db, const struct action *a)
     return checked == version ? ACTION_BEGIN : ACTION_WAIT;
 }
 
-/* Another consumer's failure has a stored reply only if it came before the action was
- * registered.  The sender may have refunded the command on that reply. */
-static int was_denied(struct db *db, int64_t arrival)
-{
-    return SQL_FIND(db,
-        "SELECT 1 FROM main.inbox i CROSS JOIN main.inbox_dead_reply r"
-        " CROSS JOIN main.inbox o ON o.arrival = r.arrival"
-        " WHERE i.arrival = ?1 AND r.arrival BETWEEN ?1 - 32 AND ?1 + 32"
-        " AND +o.consumer <> i.consumer AND +o.source = i.source"
-        " AND +o.id = i.id",
-        SQL_INT(arrival));
-}
-
-static int refuse(struct action_refusal *out, const char *status,
-    const char *text, int is_harmless)
-{
-    *out = (struct action_refusal){status, text, text, is_harmless};
-    return ACTION_REFUSE;
-}
-
 /* Decides on a command in a database that the relay has checked. */
 static int judge(struct db *db, const struct action *a,
-    const struct inbox_row *row, struct action_refusal *out)
+    const struct inbox_row *row, struct inbox_refusal *out)
 {
-    int found = SQL_FIND(
-        db, "SELECT 1 WHERE " WAS_RESTORED("?1"), SQL_INT(row->arrival));
+    struct stmt s;
+    int found = SQL_SELECT(db, &s, STATEMENT_ACTION_REFUSAL,
+        SQL_INT(row->arrival), SQL_INT(a->parts.recover != NULL));
 
-    if (found != 0)
-        return found < 0 ? found : refuse(out, "failed", INBOX_RESTORED, 0);
-    if (row->attempts > 0)
-        return a->parts.recover != NULL && row->attempts <= MOST_RECOVERIES
-                   ? ACTION_BEGIN
-                   : refuse(out, "failed", INBOX_ACTION_INTERRUPTED, 0);
-    found = was_denied(db, row->arrival);
-    if (found != 1)
-        return found < 0 ? found : ACTION_BEGIN;
-    return refuse(out, "rejected", "another consumer has already answered", 1);
+    found = postbag__inbox_refusal_read(&s, found, out);
+    if (found < 0)
+        return found;
+    return found ? ACTION_REFUSE : ACTION_BEGIN;
 }
 
 /* Finds the action's oldest claimed command whose due_ms is in a range.  A damaged one is
@@ -95,7 +65,7 @@ static int find_oldest(struct db *db, const struct action *a, int64_t from_ms,
         "SELECT arrival FROM main.inbox NOT INDEXED WHERE arrival IN"
         " (SELECT arrival FROM main.inbox WHERE consumer = '" ACTION_CONSUMER "'"
         "  AND due_boot = zeroblob(16) AND due_ms BETWEEN ?2 AND ?3)"
-        " AND " ACTION_IS_CLAIMED " AND " ACTION_IS_NAMED("topic", "?1")
+        " AND " INBOX_IS_CLAIMED " AND " ACTION_IS_NAMED("topic", "?1")
         " AND " POSTBAG__INBOX_DAMAGE " IS NULL ORDER BY arrival",
         SQL_TEXT(a->name), SQL_INT(from_ms), SQL_INT(to_ms), SQL_TO(arrival));
     /* clang-format on */
@@ -103,7 +73,7 @@ static int find_oldest(struct db *db, const struct action *a, int64_t from_ms,
 
 int postbag__action_next(struct db *db, struct stmt *s, const struct action *a,
     const struct inbox_now *now, struct inbox_row *row,
-    struct action_refusal *refusal)
+    struct inbox_refusal *refusal)
 {
     int64_t arrival = 0;
 
@@ -125,8 +95,10 @@ int postbag__action_next(struct db *db, struct stmt *s, const struct action *a,
     if (row->attempts == 0 &&
         (postbag__inbox_is_expired(row, now) ||
             memcmp(row->received.boot, now->boot, 16) != 0)) {
-        *refusal = (struct action_refusal){
-            "expired", INBOX_COMMAND_EXPIRED, a->has_warned ? NO_RELAY : "", 1};
+        *refusal = (struct inbox_refusal){
+            "expired", INBOX_NO_RELAY, INBOX_COMMAND_EXPIRED};
+        if (!a->has_warned)
+            refusal->reason[0] = '\0';
         return ACTION_REFUSE;
     }
     return standing == ACTION_BEGIN ? judge(db, a, row, refusal) : standing;
@@ -136,7 +108,7 @@ int postbag__action_peek(struct db *db, struct action *a,
     const struct inbox_now *now, const struct log *log)
 {
     const int64_t now_ms = now->mono_ms;
-    struct action_refusal refusal;
+    struct inbox_refusal refusal;
     struct inbox_row row;
     struct stmt s;
     int step = postbag__action_next(db, &s, a, now, &row, &refusal);
@@ -162,26 +134,14 @@ int postbag__action_peek(struct db *db, struct action *a,
 int postbag__action_count(struct db *db, const struct action *a,
     const struct inbox_row *row, const struct inbox_now *now)
 {
-    int err = SQL_RUN(db,
-        "UPDATE main.inbox SET attempts = attempts + 1, due_ms = 0"
-        " WHERE arrival = ?1",
-        SQL_INT(row->arrival));
+    int err = SQL_RUN(db, STATEMENT_COUNT_ATTEMPT, SQL_INT(row->arrival));
 
-    /* Other consumers must not answer for the action, even after a fallback. */
     if (err == POSTBAG_OK)
-        err = SQL_RUN(db,
-            "UPDATE main.inbox SET response_topic = NULL"
-            " WHERE arrival BETWEEN ?1 - 32 AND ?1 + 32 AND +state = 'due'"
-            " AND (+source, +id) = (SELECT source, id FROM main.inbox"
-            "  WHERE arrival = ?1)",
-            SQL_INT(row->arrival));
+        err = SQL_RUN(db, STATEMENT_MUTE_COPIES, SQL_INT(row->arrival));
     if (err != POSTBAG_OK)
         return err;
-    return SQL_RUN(db,
-        "UPDATE main.inbox_action SET runs = runs + 1, arrival = ?2, boot = ?3,"
-        " mono_ms = ?4 WHERE name = ?1",
-        SQL_TEXT(a->name), SQL_INT(row->arrival), SQL_BLOB(now->boot, 16),
-        SQL_INT(now->mono_ms));
+    return SQL_RUN(db, STATEMENT_COUNT_RUN, SQL_TEXT(a->name),
+        SQL_INT(row->arrival), SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms));
 }
 
 /* A restore may have undone the claim and the count while the action ran. */

@@ -11,6 +11,7 @@
 #include "inbox/actions/actions.h"
 #include "inbox/bookmark.h"
 #include "inbox/replies/reply_store.h"
+#include "inbox/statements.h"
 #include "outbox/lease.h"
 #include "schema/on_demand_sql.h"
 
@@ -48,7 +49,7 @@ static int settle_removed(struct db *db, const struct inbox_now *now)
     int err;
 
     while ((err = SQL_FIND(db,
-                "SELECT arrival FROM main.inbox WHERE " ACTION_IS_CLAIMED
+                "SELECT arrival FROM main.inbox WHERE " INBOX_IS_CLAIMED
                 " AND attempts > 0 AND " IS_REMOVED,
                 SQL_TO(&arrival))) == 1)
         if ((err = end_command(db, now, arrival, 1)) != POSTBAG_OK)
@@ -56,7 +57,7 @@ static int settle_removed(struct db *db, const struct inbox_now *now)
     if (err == POSTBAG_OK)
         err = SQL_RUN(db, "UPDATE main.inbox SET state = 'due', due_boot = "
                           "NULL, due_ms = NULL"
-                          " WHERE " ACTION_IS_CLAIMED " AND " IS_REMOVED);
+                          " WHERE " INBOX_IS_CLAIMED " AND " IS_REMOVED);
     return err == POSTBAG_OK && postbag__changes(db) > 0
                ? postbag__bookmarks_reset(db)
                : err;
@@ -130,7 +131,7 @@ static int note_checked(
 static int find_earliest(struct db *db, int64_t *arrival, int64_t *due_ms)
 {
     return SQL_FIND(db,
-        "SELECT arrival, due_ms FROM main.inbox WHERE " ACTION_IS_CLAIMED
+        "SELECT arrival, due_ms FROM main.inbox WHERE " INBOX_IS_CLAIMED
         " AND attempts = 0 ORDER BY due_ms",
         SQL_TO(arrival), SQL_TO(due_ms));
 }

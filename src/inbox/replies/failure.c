@@ -9,7 +9,7 @@
 #include "inbox/actions/actions.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_store.h"
-#include "schema/restored.h"
+#include "inbox/statements.h"
 
 #define SAYS_BEGUN(reason) \
     "ifnull(" reason ", '') GLOB '" FAILURE_HAS_BEGUN "*'"
@@ -102,7 +102,7 @@ int postbag__failure_judge(struct db *db, int64_t arrival, const char *headers,
         " FROM (SELECT ifnull(?2, '{}') AS given,"
         "  iif(json_valid(?2), json_extract(?2, '$.reason'), NULL) AS reason,"
         "  ifnull((SELECT attempts FROM main.inbox WHERE arrival = ?1), 1 << 32)"
-        "   > ?3 OR " WAS_RESTORED("?1") " AS has_begun)",
+        "   > ?3 OR " INBOX_WAS_RESTORED("?1") " AS has_begun)",
         SQL_INT(arrival), SQL_TEXT(headers), SQL_INT(harmless));
     /* clang-format on */
 

@@ -435,7 +435,7 @@ static void handle_in_two_transactions(struct power_cut *c)
     deliver(b.before, HARD);
     temp_db_run(t, "PRAGMA synchronous=FULL;"
                    "INSERT INTO effect(consumer, id) VALUES ('all', '7')");
-    temp_db_run(t, "UPDATE inbox SET" POSTBAG__INBOX_SHRINK
+    temp_db_run(t, "UPDATE inbox SET" INBOX_SHRINK
                    ", processed_ms = 1 WHERE consumer = 'all'");
     end(&b);
 }
