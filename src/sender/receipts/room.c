@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+/* Limits each lane's unconfirmed rows to its receipt window. */
+#include "base/lesser.h"
+#include "sender/receipts/parts.h"
+#include "sender/receipts/receipts.h"
+
+enum { MIN_WINDOW = 4 };
+
+static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
+{
+    const struct window *w = &r->flow->window;
+    uint32_t weight = 0;
+
+    for (uint32_t i = 0; i < w->size; i++)
+        if (w->slots[i].used && w->slots[i].lane == lane &&
+            w->slots[i].needs_receipt && !w->slots[i].is_resend)
+            weight += weight_of(r, w->slots[i].bytes) + w->slots[i].more;
+    return weight;
+}
+
+int postbag__receipts_have_room(
+    const struct receipts *r, int lane, uint32_t unsent)
+{
+    const struct lane_receipts *sums = &r->list.lanes[lane];
+    uint32_t used = sums->all + first_sends_in_flight(r, lane) + unsent;
+
+    /* A batch that has begun may fill up, so that the ramp costs no packets. */
+    return !has_unread(r, lane) &&
+           (unsent || postbag__pace_allows(r, lane, used - sums->resting)) &&
+           used - sums->resting < r->lanes[lane].window &&
+           used < r->ctx->config->receipt_window;
+}
+
+int postbag__receipts_admit(
+    const struct receipts *r, int lane, const struct row *row)
+{
+    if (r->is_ending || (r->is_on && !r->is_adopted))
+        return 0;
+    return !sender_needs_receipt(r->ctx, row) ||
+           postbag__receipts_have_room(r, lane, 0);
+}
+
+int postbag__receipts_admit_batch(
+    const struct receipts *r, int lane, const struct slot *batch)
+{
+    return !batch->needs_receipt ||
+           postbag__receipts_have_room(
+               r, lane, weight_of(r, batch->bytes) + batch->more);
+}
+
+void postbag__receipts_adapt_window(
+    struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
+{
+    uint32_t most = r->ctx->config->receipt_window;
+    int64_t window = r->lanes[lane].window;
+
+    if (r->list.lanes[lane].all == 0 && r->cursor->lanes[lane].count == 0)
+        window = most;
+    window += lost > 0 ? -lesser(lost, window / 2) : (confirmed + 7) / 8;
+    r->lanes[lane].window =
+        (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
+}
