@@ -4,20 +4,6 @@
 
 #include <string.h>
 
-static int is_of_boot(const struct moment *at, const struct moment *now)
-{
-    return memcmp(at->boot, now->boot, sizeof(now->boot)) == 0;
-}
-
-static int64_t since_ms(const struct moment *at, const struct moment *now)
-{
-    if (is_of_boot(at, now))
-        return now->mono_ms - at->mono_ms;
-    if (at->wall_ms < POSTBAG_CLOCK_IS_SET_MS || now->wall_ms < at->wall_ms)
-        return 0;
-    return now->wall_ms - at->wall_ms;
-}
-
 static void take_out(struct first_seen *s, int i)
 {
     s->count--;
@@ -28,7 +14,7 @@ static void take_out(struct first_seen *s, int i)
 static int64_t age_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
-    return i < s->count ? since_ms(&s->list[i].at, now) : 0;
+    return i < s->count ? postbag__moment_since_ms(&s->list[i].at, now, 0) : 0;
 }
 
 /* Returns the cost (0 to 1000) of removing mark i from a full list.  Without the
@@ -95,7 +81,7 @@ static int is_of_use(
      * row. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
-            is_of_boot(&s->list[j].at, &mark->at))
+            postbag__moment_is_in(&s->list[j].at, mark->at.boot))
             return 0;
     return 1;
 }
@@ -132,7 +118,8 @@ int postbag__first_seen_fix_clock(
 int64_t postbag__first_seen_newest(
     const struct first_seen *s, const struct moment *now)
 {
-    if (s->count == 0 || !is_of_boot(&s->list[s->count - 1].at, now))
+    if (s->count == 0 ||
+        !postbag__moment_is_in(&s->list[s->count - 1].at, now->boot))
         return 0;
     return s->list[s->count - 1].seq;
 }
@@ -143,7 +130,7 @@ int64_t postbag__first_seen_age_ms(
     int64_t most = 0;
 
     for (int i = 0; i < s->count; i++) {
-        int64_t age = since_ms(&s->list[i].at, now);
+        int64_t age = age_of(s, i, now);
 
         if (s->list[i].seq >= seq && age > most)
             most = age;
