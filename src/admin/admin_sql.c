@@ -4,8 +4,8 @@
  * creates. */
 #include "base/error.h"
 #include "postbag/admin.h"
+#include "schema/added_tables.h"
 #include "schema/meta_keys.h"
-#include "schema/on_demand_sql.h"
 #include "schema/schema.h"
 
 /* The start of a query that returns the CREATE statements of our objects.  The query
@@ -116,12 +116,12 @@ int postbag_admin_init_sql(uint32_t max_payload,
         return postbag__fail(why, POSTBAG_EINVAL, "admin: each is NULL");
     err = postbag__db_open(&out.model, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
     if (err == POSTBAG_OK)
-        err = postbag__schema_ensure(&out.model, max_payload);
+        err = postbag__schema_minimal(&out.model, max_payload);
     if (err == POSTBAG_OK)
         err = emit_precondition(&out);
-    /* An outbox is complete without this table, so the precondition omits it. */
+    /* An outbox is complete without these tables, so the precondition omits them. */
     if (err == POSTBAG_OK)
-        err = postbag__exec(&out.model, CREATE_INBOX_ORIGIN);
+        err = postbag__tables_create(&out.model);
     if (err == POSTBAG_OK)
         err = emit_definitions(&out);
     if (err == POSTBAG_OK)

@@ -8,11 +8,8 @@
 
 #include "base/abi.h"
 #include "base/utf8.h"
-#include "db/page_check.h"
 #include "db/wal.h"
-#include "schema/on_demand_sql.h"
-
-enum { CHECK_MAX_BYTES = 16 << 20 };
+#include "schema/added_tables.h"
 
 /* Compares the device's current name, `name`, with the name stored in the database.
  * Returns 1 if they are equal, 0 if not, or an error.  Sets n->previous to the name
@@ -37,39 +34,20 @@ static int load(struct device_name *n, struct lease *lease, const char *name)
     return result;
 }
 
-/* A new table takes a free page, and a damaged freelist can name a page that holds
- * the application's rows.  The check reads the whole database and delays the
- * sending, so a large database gets the table only once it has no free page. */
-static int may_add_table(struct db *db)
-{
-    struct page_check check = {0};
-    int64_t used = 0;
-    int found = SQL_FIND(db,
-        "SELECT (page_count - freelist_count) * page_size"
-        " FROM pragma_page_count, pragma_page_size, pragma_freelist_count"
-        " WHERE freelist_count AND"
-        " NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'outbox_name')",
-        SQL_TO(&used));
-
-    return found == 0 || (found == 1 && used <= CHECK_MAX_BYTES &&
-                             postbag__check_pages(db, &check) == POSTBAG_OK &&
-                             !check.is_freelist_damaged);
-}
-
 static int store(const struct engine_context *ctx, const char *name)
 {
     int err = postbag__db_check_room(ctx->db, ctx->port, 0);
 
     if (err == POSTBAG_OK)
+        err = postbag__tables_complete(ctx->db, ctx->port);
+    if (err == POSTBAG_OK)
         err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__exec(ctx->db, CREATE_OUTBOX_NAME);
-    if (err == POSTBAG_OK)
-        err = SQL_RUN(ctx->db,
-            "INSERT INTO outbox_name VALUES (?1, ?2, NULL) ON CONFLICT(dest)"
-            " DO UPDATE SET previous = name, name = ?2",
-            SQL_TEXT(ctx->lease->dest), SQL_TEXT(name));
+    err = SQL_RUN(ctx->db,
+        "INSERT INTO outbox_name VALUES (?1, ?2, NULL) ON CONFLICT(dest)"
+        " DO UPDATE SET previous = name, name = ?2",
+        SQL_TEXT(ctx->lease->dest), SQL_TEXT(name));
     return postbag__lease_end(ctx->lease, err);
 }
 
@@ -107,9 +85,8 @@ void postbag__device_name_step(struct device_name *n,
     if (name == NULL)
         return;
     if (!n->is_stored)
-        n->is_stored = load(n, ctx->lease, name) != 0 ||
-                       !may_add_table(ctx->db) ||
-                       store(ctx, name) != POSTBAG_EBUSY;
+        n->is_stored =
+            load(n, ctx->lease, name) != 0 || store(ctx, name) != POSTBAG_EBUSY;
     n->generation = link->generation;
     describe(n, name, certified);
 }

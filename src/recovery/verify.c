@@ -42,7 +42,7 @@ static int set_options(struct db *model, struct db *db)
             SQL_TO(&is_oldest), SQL_TO(&has_shortcut));
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__schema_ensure(model, (uint32_t)max_payload);
+    err = postbag__schema_minimal(model, (uint32_t)max_payload);
     if (err == POSTBAG_OK && has_shortcut)
         err = postbag__limits_set(model, &limits);
     else if (err == POSTBAG_OK)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The tables and indexes that are created when they are first needed.  Like the texts
+ * The tables that an older database may lack (added_tables.h), and the table outbox_filler
+ * and two indexes, which are created when they are first needed.  Like the texts
  * in ddl.c, these must never change.  List a new definition in
  * tests/unit/schema/test_schema_sql.c, which generates docs/schema.sql.
  *

@@ -8,9 +8,9 @@
 #include "schema/schema.h"
 
 #include "base/lesser.h"
+#include "schema/added_tables.h"
 #include "schema/meta_keys.h"
 #include "schema/names.h"
-#include "schema/on_demand_sql.h"
 #include "schema/restored.h"
 
 _Static_assert(POSTBAG_SCHEMA_VERSION == 1, "a new version needs a migration");
@@ -132,8 +132,7 @@ static int add_missing_indexes(struct db *db)
     return err == POSTBAG_ENOMEM ? err : POSTBAG_OK;
 }
 
-/* A new database also gets the objects that `also_sql` creates. */
-static int ensure(struct db *db, uint32_t max_payload, const char *also_sql)
+static int ensure(struct db *db, uint32_t max_payload, int is_minimal)
 {
     int64_t limit = 0;
     int64_t version = 0;
@@ -159,8 +158,8 @@ static int ensure(struct db *db, uint32_t max_payload, const char *also_sql)
     if (err != POSTBAG_OK)
         return err;
     err = create_or_check(db);
-    if (err == POSTBAG_OK && !exists && also_sql != NULL)
-        err = postbag__exec(db, also_sql);
+    if (err == POSTBAG_OK && !exists && !is_minimal)
+        err = postbag__tables_create(db);
     if (err == POSTBAG_OK && max_payload != 0)
         err = postbag__schema_set_max_payload(db, max_payload);
     err = postbag__db_end(db, err);
@@ -169,12 +168,12 @@ static int ensure(struct db *db, uint32_t max_payload, const char *also_sql)
 
 int postbag__schema_ensure(struct db *db, uint32_t max_payload)
 {
-    return ensure(db, max_payload, NULL);
+    return ensure(db, max_payload, 0);
 }
 
-int postbag__schema_init(struct db *db, uint32_t max_payload)
+int postbag__schema_minimal(struct db *db, uint32_t max_payload)
 {
-    return ensure(db, max_payload, CREATE_INBOX_ORIGIN);
+    return ensure(db, max_payload, 1);
 }
 
 int postbag__schema_find_dest(struct db *db, const char *dest)

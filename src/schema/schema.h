@@ -12,9 +12,9 @@
 /* Creates the tables in one transaction, unless they exist.  The application's
  * tables are not touched.  If max_payload is 0, the stored limit is kept. */
 POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
-/* Like postbag__schema_ensure, but a new database also gets the table of origins.  A
- * program can then prepare the public SQL statements before a relay has run. */
-POSTBAG_CHECK int postbag__schema_init(struct db *db, uint32_t max_payload);
+/* Like postbag__schema_ensure, but omits the tables of added_tables.h.  The result has only
+ * the tables that every outbox must have. */
+POSTBAG_CHECK int postbag__schema_minimal(struct db *db, uint32_t max_payload);
 
 /* Returns how many of the optional indexes the database lacks, or an error.  Only
  * a database of an older release lacks any. */

@@ -260,6 +260,7 @@ class Damage(Case):
         self.add("no key")
         self.put(40)
         self.sql("CREATE TABLE x AS SELECT zeroblob(20000); DROP TABLE x;"
+                 "DROP TABLE outbox_name;"
                  "PRAGMA wal_checkpoint(TRUNCATE)")
         before = self.snapshot()["rows", "t"]
         if is_damaged:

@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "db/db.h"
-#include "inbox/actions/actions.h"
+#include "db/growth.h"
 #include "inbox/identity/identity.h"
-#include "schema/on_demand_sql.h"
+#include "schema/added_tables.h"
 
-enum { KEPT_RUNS = 256, SPACING = 16, RETRY_US = 1000 * 1000 };
+enum { KEPT_RUNS = 256, RETRY_US = 1000 * 1000 };
 
 static int answers_requests(const struct consumers *c)
 {
@@ -30,97 +30,32 @@ static int keeps_ids(const char *identity)
            strcmp(identity, IDENTITY_FORMER) == 0;
 }
 
-/* Creates the tables that these consumers may need, since they would end the run if they
- * appeared later. */
-static int add_tables(struct db *db, const struct consumers *c)
+/* A table that appeared later would end the run.  So it begins only with all tables, at a
+ * schema_version that is fit for runs. */
+static int prepare_table(struct db *db)
 {
-    int err = postbag__exec(db,
-        CREATE_INBOX_RUN ";" CREATE_INBOX_REPLY ";" CREATE_INBOX_DEAD_REPLY
-                         ";" CREATE_OUTBOX_OVERTAKEN ";" CREATE_OUTBOX_BOOT
-                         ";" CREATE_OUTBOX_DOUBT ";" CREATE_INBOX_ORIGIN);
-
-    for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
-        const struct consumer *who = &c->list[i];
-
-        if (strcmp(who->name, ACTION_CONSUMER) == 0)
-            err = postbag__exec(db, CREATE_INBOX_ACTION);
-        if (err == POSTBAG_OK && consumer_acts_once(c, who))
-            err = postbag__exec(db, CREATE_INBOX_ONCE);
-        if (err == POSTBAG_OK && who->handler == NULL)
-            err = postbag__exec(db, CREATE_INBOX_FETCH);
-        if (err == POSTBAG_OK && who->was_stopped != NULL)
-            err = postbag__exec(db, CREATE_INBOX_INTERRUPTION);
-    }
-    return err;
-}
-
-/* Deletes the runs that no longer count.  The others count on, although this transaction
- * may add tables, as after an upgrade.
- *
- * A restore through SQLite adds one to its target's schema_version, and the sum must
- * not be that of a run in the backup.  So a new version for runs is a multiple of SPACING,
- * and at least that much higher.  Each round adds three. */
-static int prepare_table(struct db *db, const struct consumers *c)
-{
-    int64_t before = 0;
-    int64_t first = 0;
-    int err = SQL_GET(db, "SELECT " POSITION_SCHEMA, SQL_TO(&before));
+    int64_t version = 0;
+    int err = postbag__tables_add(db);
 
     if (err == POSTBAG_OK)
-        err = add_tables(db, c);
+        err = SQL_GET(db, "SELECT " POSITION_SCHEMA, SQL_TO(&version));
     if (err == POSTBAG_OK)
-        err = SQL_GET(db, "SELECT " POSITION_SCHEMA, SQL_TO(&first));
-    if (err == POSTBAG_OK && first == before)
         err = SQL_FIND(db,
             "SELECT 1 FROM main.inbox_run WHERE schema_version = ?1",
-            SQL_INT(before));
+            SQL_INT(version));
     if (err != 0)
         return err < 0 ? err : POSTBAG_OK;
-    err = SQL_RUN(db, "DELETE FROM main.inbox_run WHERE schema_version <> ?1",
-        SQL_INT(before));
-    for (int64_t v = first; err == 0 && (v < first + SPACING || v % SPACING);
-         v += 3)
-        err =
-            postbag__exec(db, "CREATE TABLE main.inbox_step(x);"
-                              "CREATE INDEX main.inbox_step_x ON inbox_step(x);"
-                              "DROP TABLE main.inbox_step");
-    if (err != POSTBAG_OK)
-        return err;
-    return SQL_RUN(
-        db, "UPDATE main.inbox_run SET schema_version = " POSITION_SCHEMA);
-}
-
-static int read_size(struct db *db, int64_t *bytes_out)
-{
-    return SQL_GET(db,
-        "SELECT page_count * page_size FROM pragma_page_count, "
-        "pragma_page_size",
-        SQL_TO(bytes_out));
-}
-
-/* New pages could fit into the WAL and then block its checkpoint.  The free space does
- * not show a quota, so the file is grown for them now. */
-static int check_growth(const struct lease *l, int64_t before_bytes)
-{
-    int64_t bytes = 0;
-    int err = postbag__db_check_room(l->db, l->shared->port, 0);
-
-    if (err == POSTBAG_OK)
-        err = read_size(l->db, &bytes);
-    if (err != POSTBAG_OK || bytes == before_bytes)
-        return err;
-    postbag__db_grow_to(l->db, bytes);
-    return postbag__db_file_bytes(l->db) < bytes ? POSTBAG_ENOSPC : POSTBAG_OK;
+    return postbag__runs_carry_over(db, version);
 }
 
 static int add_rows(struct inbox_run *r, int64_t epoch)
 {
     const struct lease *l = r->lease;
     int64_t bytes = 0;
-    int err = read_size(l->db, &bytes);
+    int err = postbag__growth_read(l->db, &bytes);
 
     if (err == POSTBAG_OK)
-        err = prepare_table(l->db, r->consumers);
+        err = prepare_table(l->db);
     if (err == POSTBAG_OK)
         err = SQL_RUN(l->db,
             "DELETE FROM main.inbox_run"
@@ -140,7 +75,7 @@ static int add_rows(struct inbox_run *r, int64_t epoch)
             SQL_INT(keeps_ids(who->identity ? who->identity : r->identity)));
     }
     if (err == POSTBAG_OK)
-        err = check_growth(l, bytes);
+        err = postbag__growth_check(l->db, l->shared->port, bytes);
     r->number = err == POSTBAG_OK ? postbag__last_rowid(l->db) : 0;
     return err;
 }

@@ -665,9 +665,7 @@ CASE(test_migration_is_reported_only_when_a_sleeping_link_is_back)
 CASE(test_relay_without_requests_stores_no_run)
 {
     start_as(d, "a", "cmd/#", 0);
-    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM sqlite_schema"
-                                       " WHERE name = 'inbox_run'"),
-        0);
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox_run"), 0);
     assert_refused(d, UNKNOWN("changed"));
 }
 
@@ -690,7 +688,8 @@ CASE(test_relay_stores_no_run_for_which_the_file_cannot_grow)
     struct rlimit usual;
 
     start_as(d, "a", "cmd/#", 0);
-    sql_run(d->t.app, "CREATE TABLE large AS SELECT zeroblob(500000)");
+    sql_run(d->t.app, "CREATE TABLE large AS SELECT zeroblob(500000);"
+                      "DROP TABLE inbox_run");
     offline(d, "sqlite3 $db VACUUM");
     int64_t bytes = sql_get(d->t.app, "PRAGMA page_count") *
                     sql_get(d->t.app, "PRAGMA page_size");
