@@ -101,7 +101,8 @@ static int copy_dests(
 
 /* The current row of `wanted` gives an object's type, name and SQL.  Reports a
  * finding if the database `other` lacks that object, or defines it differently.
- * With names_only, a different definition is accepted. */
+ * With names_only, a different definition is accepted.  If `missing` is NULL, so is the
+ * lack of the object. */
 static int compare(const struct postbag_verify *v, struct stmt *wanted,
     struct db *other, int names_only, const char *missing)
 {
@@ -115,7 +116,7 @@ static int compare(const struct postbag_verify *v, struct stmt *wanted,
         SQL_TEXT(kind), SQL_TEXT(name), SQL_TEXT(postbag__col_text(wanted, 2)),
         SQL_INT(names_only), SQL_TO(&is_same));
 
-    if (found < 0 || is_same)
+    if (found < 0 || is_same || (!found && missing == NULL))
         return found < 0 ? found : POSTBAG_OK;
     (void)snprintf(text, sizeof(text), "%s %s %s", kind, name,
         found ? "is not as this library writes it" : missing);
@@ -127,11 +128,13 @@ static int find_missing(struct db *model, struct db *db,
 {
     struct stmt s;
     int err = SQL_SELECT(model, &s,
-        "SELECT type, name, sql FROM sqlite_schema WHERE sql NOT NULL"
+        "SELECT type, name, sql, name IN (" RECEIPT_RETIRED_TRIGGERS ")"
+        " FROM sqlite_schema WHERE sql NOT NULL"
         " AND name NOT IN (" POSTBAG__ADDED_INDEXES ")");
 
     for (; err == 1; err = postbag__row(&s)) {
-        err = compare(v, &s, db, names_only, "is missing");
+        err = compare(v, &s, db, names_only,
+            postbag__col_i64(&s, 3) ? NULL : "is missing");
         if (err != POSTBAG_OK)
             break;
     }

@@ -18,9 +18,9 @@
     " outbox_lost_out inbox_due inbox_order inbox_dead inbox_deferred" \
     " inbox_discarded inbox_forget_key inbox_forget_waiting inbox_count_new" \
     " inbox_count_change inbox_count_gone"
+/* The retired triggers (receipt_schema.h) may be missing. */
 #define SCHEMA_2 \
-    " outbox_receipt outbox_owed outbox_receipt_keep outbox_receipt_owe" \
-    " outbox_receipt_extra outbox_receipt_pause outbox_receipt_gone"
+    " outbox_receipt outbox_owed outbox_receipt_owe outbox_receipt_gone"
 
 static int read_versions(struct db *db, struct schema_names *out)
 {

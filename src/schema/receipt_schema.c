@@ -27,10 +27,7 @@ static const char add[] =
 
     /* This trigger silently skips the DELETE of an unconfirmed row, and records the
      * highest skipped seq in the column purge_upto.  postbag__receipt_save deletes
-     * the skipped rows once they are confirmed.
-     *
-     * Our own purge spares such rows.  But release 0.13.0 verifies this trigger and
-     * the two for a relay without receipts below, and drops them by name. */
+     * the skipped rows once they are confirmed.  Our own purge spares such rows. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
@@ -89,8 +86,9 @@ static const char add[] =
 /* clang-format on */
 
 static const char drop[] =
-    "DROP TRIGGER outbox_receipt_keep; DROP TRIGGER outbox_receipt_owe;"
-    "DROP TRIGGER outbox_receipt_extra; DROP TRIGGER outbox_receipt_gone;"
+    "DROP TRIGGER IF EXISTS outbox_receipt_keep;"
+    "DROP TRIGGER IF EXISTS outbox_receipt_extra;"
+    "DROP TRIGGER outbox_receipt_owe; DROP TRIGGER outbox_receipt_gone;"
     "DROP TABLE outbox_receipt; DROP TABLE outbox_owed;"
     "UPDATE outbox_meta SET value = 1"
     " WHERE key = '" META_SCHEMA_VERSION "' AND value = 2;"

@@ -40,6 +40,11 @@
     " OR key GLOB '" META_TAKEN_BACK "*'" \
     " AND substr(key, length('" META_TAKEN_BACK "') + 2) = ?1"
 
+/* These triggers are *retired*: this release works without them.  It still creates them,
+ * because release 0.13.0 verifies them and drops them by name. */
+#define RECEIPT_RETIRED_TRIGGERS \
+    "'outbox_receipt_keep', 'outbox_receipt_extra', 'outbox_receipt_pause'"
+
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 
 /*
