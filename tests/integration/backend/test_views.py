@@ -129,6 +129,20 @@ class Rules:
                 self.assert_view(f"my_{view}")
             self.assert_list(json.loads(self.released("status", "-ojson")))
 
+    def test_retired_objects_are_neither_needed_nor_created_again(self):
+        schema.create(self.db)
+        for view in *VIEWS, "postbag_judged":
+            self.sql(f"DROP VIEW {view}")
+        self.sql("DROP TABLE postbag_return")
+        schema.create(self.db)
+        self.add_problems()
+        self.assert_list(report.fleet(self.db, 99))
+        for view in VIEWS:
+            self.assert_view(view)
+        with self.db.transaction():
+            self.assertFalse(self.db.has_table("postbag_judged"))
+            self.assertFalse(self.db.has_table("postbag_return"))
+
     def test_last_release_reads_a_new_database(self):
         schema.create(self.db)
         self.add_problems()

@@ -17,6 +17,7 @@ COMPAT = pathlib.Path(__file__).resolve().parents[2] / "compat"
 ROUNDS = int(os.environ.get("ROUNDS", 4))
 OURS = "FROM sqlite_schema WHERE name GLOB '*box*' AND sql NOT NULL"
 REPORT = "another program dropped"
+RETIRED = "outbox_receipt_keep", "outbox_receipt_extra", "outbox_receipt_pause"
 STREAM = "SELECT value FROM outbox_meta WHERE key = 'stream'"
 WAITING = ("SELECT dest, id FROM outbox_status"
            " WHERE state IN ('pending', 'sending')")
@@ -76,7 +77,8 @@ class Init(Case):
             self.db = self.path(name + ".db")
             shutil.copyfile(complete, self.db)
             self.drop([(kind, name)])
-            self.assertIn("run postbag init", self.check(), name)
+            self.assertEqual("run postbag init" in self.check(),
+                             name not in RETIRED, name)
 
     def test_dropping_only_the_view_is_not_reported_as_a_loss(self):
         before = self.definitions()

@@ -133,6 +133,16 @@ class Migrate(RelayCase):
         self.assertIn("nothing to do", self.ok("migrate", self.db))
         self.ok("verify", self.db)
 
+    def test_migrate_adds_the_newer_tables_unless_the_database_is_locked(self):
+        self.sql("DROP TABLE inbox_once")
+        other = sqlite3.connect(self.db, isolation_level=None)
+        self.addCleanup(other.close)
+        other.execute("BEGIN IMMEDIATE")
+        self.ok("migrate", self.db, "--wait", "1")
+        other.execute("ROLLBACK")
+        self.assertEqual(self.ok("migrate", self.db), "schema 1: migrated\n")
+        self.assertEqual(self.sql("SELECT * FROM inbox_once"), [])
+
     def test_migrate_fails_if_it_cannot_build_an_index(self):
         self.sql("DROP INDEX inbox_retry")
         other = sqlite3.connect(self.db, isolation_level=None)

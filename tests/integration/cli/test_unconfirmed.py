@@ -122,6 +122,24 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
+    def test_receipts_work_without_the_retired_triggers(self):
+        self.assertEqual(self.deliver_three().stop(), OK)
+        self.sql(*(f"DROP TRIGGER outbox_receipt_{name}"
+                   for name in ("keep", "extra", "pause")))
+        before = self.sql(SCHEMA)
+        self.ok("verify", self.db)
+        self.put("gw/a", "x")
+        relay = self.relay(self.port, more=RECEIPTS)
+        self.wait_for_status(delivered=4, unconfirmed=4)
+        self.assertEqual(relay.stop(), OK)
+        self.ok("purge", self.db, "--yes")
+        self.assertEqual(self.sql(SCHEMA), before)
+        result = self.once(self.config(
+            self.port, more="[postbag]\nreceipt_topic = none\n"))
+        self.assertEqual(result.returncode, OK, result.err)
+        self.wait_for_status(delivered=8, replayed=4, receipts=0)
+        self.ok("verify", self.db)
+
     def test_relay_with_once_flag_ends_a_pause_caused_by_receipts(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",

@@ -289,6 +289,19 @@ CASE(test_mark_outlasts_a_retained_message_that_overtakes_another)
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
 }
 
+CASE(test_mark_outlasts_the_tables_that_an_upgrade_adds)
+{
+    start_and_mark(d);
+    stop_relay(d);
+    sql_run(d->t.app,
+        "DROP TABLE outbox_detach; UPDATE inbox_run SET schema_version ="
+        " (SELECT schema_version FROM pragma_schema_version)");
+    start(d);
+    assert_int_equal(
+        sql_get(d->t.app, "SELECT count(*) FROM outbox_detach"), 0);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
 CASE(test_mark_outlasts_a_resend)
 {
     d->c.receipt_topic = "receipts";
