@@ -503,13 +503,9 @@ CREATE INDEX outbox_held_alike ON outbox_held(dest, coalesce, key, priority,
 CREATE INDEX inbox_retry ON inbox(consumer, due_boot, due_ms) WHERE due_ms IS
    NOT NULL;
 
--- Only after a relay with a client id has run
-
 CREATE TABLE outbox_name(dest TEXT PRIMARY KEY,
    name TEXT NOT NULL,
    previous TEXT) STRICT, WITHOUT ROWID;
-
--- Only with keep_s or a similar option
 
 CREATE TABLE outbox_retention(dest TEXT PRIMARY KEY,
    keep_s INTEGER,
@@ -521,18 +517,12 @@ CREATE TABLE outbox_retention(dest TEXT PRIMARY KEY,
    receipt_inherit INTEGER,
    epoch INTEGER) STRICT, WITHOUT ROWID;
 
--- Only with detach_after_s or detach_after_bytes
-
 CREATE TABLE outbox_detach(dest TEXT PRIMARY KEY,
    after_s INTEGER NOT NULL,
    after_bytes INTEGER NOT NULL) STRICT, WITHOUT ROWID;
 
--- Only with topic_prefixes
-
 CREATE TABLE outbox_prefix_rule(dest TEXT PRIMARY KEY,
    epoch INTEGER NOT NULL) STRICT, WITHOUT ROWID;
-
--- Only after dead discard --topic
 
 CREATE TABLE outbox_discard(
    dest TEXT NOT NULL,
@@ -541,30 +531,22 @@ CREATE TABLE outbox_discard(
    stream BLOB NOT NULL,
    PRIMARY KEY(dest, topic)) STRICT, WITHOUT ROWID;
 
--- Only after a discard or a replay
-
 CREATE TABLE outbox_discarded(dest TEXT,
    hi INTEGER,
    lo INTEGER,
    stream BLOB,
    PRIMARY KEY(dest, hi)) STRICT, WITHOUT ROWID;
 
--- Only after a retained message has overtaken older messages
-
 CREATE TABLE outbox_overtaken(dest TEXT,
    topic TEXT,
    seq INTEGER NOT NULL,
    PRIMARY KEY(dest, topic)) STRICT, WITHOUT ROWID;
-
--- Only with requests, or once a relay has needed the server's time
 
 CREATE TABLE outbox_boot(boot BLOB PRIMARY KEY,
    start_ms INTEGER NOT NULL,
    slack_ms INTEGER NOT NULL,
    mono_ms INTEGER NOT NULL,
    until_ms INTEGER) STRICT, WITHOUT ROWID;
-
--- Only with requests, or with receipts and an unsynchronized clock
 
 CREATE TABLE outbox_doubt(dest TEXT,
    n INTEGER,
@@ -576,16 +558,6 @@ CREATE TABLE outbox_doubt(dest TEXT,
    to_ms INTEGER,
    start_ms INTEGER,
    PRIMARY KEY(dest, n)) STRICT, WITHOUT ROWID;
-
--- Only after a retained message was held
-
-CREATE INDEX outbox_held_retained ON outbox_held(dest, topic, seq) WHERE retain;
-
--- Only while the files are being preallocated
-
-CREATE TABLE outbox_filler(x);
-
--- Only after a reply had to wait for a relay or for room
 
 CREATE TABLE inbox_reply(n INTEGER PRIMARY KEY,
  total INTEGER NOT NULL,
@@ -603,22 +575,16 @@ CREATE TABLE inbox_reply(n INTEGER PRIMARY KEY,
    reply TEXT NOT NULL,
  payload ANY NOT NULL) STRICT;
 
--- Only after a reply to a dead command
-
 CREATE TABLE inbox_dead_reply(arrival INTEGER PRIMARY KEY,
    dead_ms INTEGER NOT NULL,
    reply_id BLOB NOT NULL,
    status TEXT NOT NULL,
    reason TEXT) STRICT;
 
--- Only after init, or with pulling, requests or several destinations
-
 CREATE TABLE inbox_origin(arrival INTEGER,
    id BLOB,
    dest TEXT,
    PRIMARY KEY(arrival, id, dest)) STRICT, WITHOUT ROWID;
-
--- Only with pulling
 
 CREATE TABLE inbox_fetch(consumer TEXT PRIMARY KEY,
    dest TEXT NOT NULL,
@@ -626,8 +592,6 @@ CREATE TABLE inbox_fetch(consumer TEXT PRIMARY KEY,
    boot BLOB NOT NULL,
    token BLOB,
    upto INTEGER) STRICT, WITHOUT ROWID;
-
--- Only once a relay answers the requests of a server
 
 CREATE TABLE inbox_run(dest TEXT NOT NULL,
    epoch INTEGER NOT NULL,
@@ -637,16 +601,6 @@ CREATE TABLE inbox_run(dest TEXT NOT NULL,
    filter TEXT NOT NULL,
    keeps_ids INTEGER NOT NULL) STRICT;
 
--- Only within the transaction that raises the schema's version for a run
-
-CREATE TABLE inbox_step(x);
-
--- Only within the same transaction
-
-CREATE INDEX inbox_step_x ON inbox_step(x);
-
--- Only with actions, or with requests and the consumer "commands"
-
 CREATE TABLE inbox_action(name TEXT PRIMARY KEY,
  is_registered INTEGER NOT NULL,
    checked_version INTEGER,
@@ -655,15 +609,27 @@ CREATE TABLE inbox_action(name TEXT PRIMARY KEY,
    boot BLOB,
  mono_ms INTEGER) STRICT, WITHOUT ROWID;
 
--- Only once a program or slow part has only one attempt
-
 CREATE TABLE inbox_once(consumer TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
-
--- Only after an interrupted program, or with requests and a program
 
 CREATE TABLE inbox_interruption(arrival INTEGER PRIMARY KEY,
    attempts INTEGER NOT NULL,
    runs INTEGER NOT NULL) STRICT;
+
+-- Only after a retained message was held
+
+CREATE INDEX outbox_held_retained ON outbox_held(dest, topic, seq) WHERE retain;
+
+-- Only while the files are being preallocated
+
+CREATE TABLE outbox_filler(x);
+
+-- Only within the transaction that raises the schema's version for a run
+
+CREATE TABLE inbox_step(x);
+
+-- Only within the same transaction
+
+CREATE INDEX inbox_step_x ON inbox_step(x);
 
 -- Only after a long search for a retained command
 
