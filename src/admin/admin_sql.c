@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Generates the SQL script that creates an outbox.  We create an outbox in memory
- * and read its schema back, so the script always matches what postbag_admin_init
+ * and read its schema back, so the definitions always match those that postbag_admin_init
  * creates. */
 #include "base/error.h"
 #include "postbag/admin.h"
-#include "schema/added_tables.h"
 #include "schema/meta_keys.h"
+#include "schema/on_demand_sql.h"
 #include "schema/schema.h"
 
 /* The start of a query that returns the CREATE statements of our objects.  The query
@@ -119,9 +119,10 @@ int postbag_admin_init_sql(uint32_t max_payload,
         err = postbag__schema_minimal(&out.model, max_payload);
     if (err == POSTBAG_OK)
         err = emit_precondition(&out);
-    /* An outbox is complete without these tables, so the precondition omits them. */
+    /* An outbox is complete without this table, so the precondition omits it.  The public SQL
+     * statements read it, while the other added tables can wait for the relay. */
     if (err == POSTBAG_OK)
-        err = postbag__tables_create(&out.model);
+        err = postbag__exec(&out.model, CREATE_INBOX_ORIGIN);
     if (err == POSTBAG_OK)
         err = emit_definitions(&out);
     if (err == POSTBAG_OK)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Tests the SQL script that `postbag init --sql` prints. The tests run the
 script as an application's migrations and unit tests would."""
+import re
 import sqlite3
 import unittest
 
@@ -8,6 +9,11 @@ from harness import OK, USAGE, RelayCase
 
 STREAM = "SELECT value FROM outbox_meta WHERE key = 'stream'"
 PUT = "INSERT INTO outbox(topic, payload) VALUES ('t', ?)"
+# The script leaves these tables to the relay.
+LATER = re.compile(
+    r"CREATE TABLE (inbox_(reply|dead_reply|fetch|run|action|once"
+    r"|interruption)|outbox_(name|retention|detach|prefix_rule|discard"
+    r"|discarded|overtaken|boot|doubt))\(")
 
 
 def dump(db):
@@ -34,7 +40,9 @@ class InitSql(RelayCase):
             self.assertNotEqual(whole.execute(STREAM).fetchall(),
                                 by_line.execute(STREAM).fetchall())
             for db in (whole, by_line):
-                self.assertEqual(dump(db), dump(self.connect(self.db)))
+                self.assertEqual(dump(db), [
+                    line for line in dump(self.connect(self.db))
+                    if not LATER.match(line)])
                 db.executemany(PUT, [("x",)] * 600)
             by_line.execute("ROLLBACK")
             self.assertEqual(dump(by_line), dump(self.connect()))

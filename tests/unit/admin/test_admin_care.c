@@ -9,6 +9,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
+/* The size of the empty tables of schema/added_tables.h. */
+enum { ADDED_BYTES = 17 * 4096 };
+
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
 struct world {
@@ -364,7 +367,7 @@ CASE(test_vacuum_gives_space_back)
     assert_int_equal(sqlite3_close(w->t.app), SQLITE_OK);
     assert_ok(vacuum(w, &before, &after, ""));
     assert_true(before > 2000000);
-    assert_true(after < 200000);
+    assert_true(after < 200000 + ADDED_BYTES);
     w->t.app = tempdb_connect(&w->t);
     assert_int_equal(sql_get(w->t.app, "PRAGMA page_count") * 4096, after);
     assert_int_equal(sql_get(w->t.app, "SELECT x FROM mine"), 42);

@@ -8,6 +8,9 @@
 #include "tempdb.h"
 #include "unit.h"
 
+/* The size of the empty tables of schema/added_tables.h. */
+enum { ADDED_BYTES = 17 * 4096 };
+
 #define CASE(name) CASE_OF(set_up, tear_down, struct fixture *d, name)
 
 enum { DB_BYTES = 1 << 20, WAL_BYTES = 256 * 1024 };
@@ -67,8 +70,8 @@ CASE(test_prepare_preallocates_a_new_database)
     assert_true(wal >= WAL_BYTES && wal < 2 * WAL_BYTES);
     assert_true(bytes(d, "-shm") >= 32768);
     d->t.app = tempdb_connect(&d->t);
-    assert_true(
-        4096 * sql_get(d->t.app, "PRAGMA freelist_count") > DB_BYTES * 8 / 10);
+    assert_true(4096 * sql_get(d->t.app, "PRAGMA freelist_count") >
+                DB_BYTES * 8 / 10 - ADDED_BYTES);
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM sqlite_schema"
                                        " WHERE name = 'outbox_filler'"),
         0);
@@ -120,12 +123,13 @@ enum { SMALL = 1 << 18, LARGE = 20 << 20 };
 CASE(test_prepare_allocates_nothing_if_space_is_short)
 {
     d->sim.room.free_bytes = 5 << 20;
-    assert_int_equal(prepare(d, 5 << 20, WAL_BYTES), POSTBAG_ENOSPC);
+    assert_int_equal(prepare(d, 11 << 19, WAL_BYTES), POSTBAG_ENOSPC);
     assert_has(
         d->why.text, "nothing was preallocated: 6 MiB are needed, 5 MiB are");
     assert_int_equal(prepare(d, DB_BYTES, 5 << 20), POSTBAG_ENOSPC);
     assert_int_equal(prepare(d, INT64_MAX, 0), POSTBAG_ENOSPC);
-    assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
+    assert_true(bytes(d, "") < SMALL + ADDED_BYTES &&
+                bytes(d, "-wal") < SMALL + ADDED_BYTES);
     assert_ok(prepare(d, 4 << 20, WAL_BYTES));
 }
 

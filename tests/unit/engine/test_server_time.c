@@ -197,10 +197,7 @@ CASE(test_synchronized_gateway_is_believed_and_stores_nothing)
     assert_string_equal(row->quality, "");
     assert_int_equal(row->error_ms, HOUR_MS);
     assert_int_equal(world.time_questions, 0);
-    assert_int_equal(
-        sql_get(
-            d->t.app, "SELECT count(*) FROM pragma_table_list('outbox_boot')"),
-        0);
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox_boot"), 0);
 }
 
 CASE(test_starts_of_32_boots_are_kept)

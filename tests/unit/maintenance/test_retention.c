@@ -165,7 +165,8 @@ CASE(test_upgraded_service_with_keep_rows_inherits_no_week)
 
 CASE(test_relay_works_if_the_application_has_a_table_of_that_name)
 {
-    sql_run(b->w.t.app, "CREATE TABLE outbox_retention(x)");
+    sql_run(b->w.t.app,
+        "DROP TABLE outbox_retention; CREATE TABLE outbox_retention(x)");
     deliver(&b->r, OPTIONS(.keep_s = DAY_S));
     assert_has(b->r.log, "another relay may delete them early");
     assert_int_equal(messages_after(b, 0), ROWS);

@@ -118,9 +118,8 @@ CASE(test_table_outbox_overtaken_uses_space_only_when_needed)
     put(b, "door", "old", 0);
     put(b, "valve", "new", 3);
     deliver(&b->r);
-    assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM sqlite_schema"
-                                         " WHERE name = 'outbox_overtaken'"),
-        0);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox_overtaken"), 0);
     for (int i = 0; i < 3; i++) {
         const char topic[] = {(char)('a' + i), '\0'};
 
