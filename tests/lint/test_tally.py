@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Tests how tests/run counts skips, with the real ctest and test runners."""
+"""Tests how tests/run counts skips and CPU time, with the real ctest and test
+runners."""
 import os
 import shutil
 import subprocess
@@ -40,10 +41,14 @@ class Tally(unittest.TestCase):
     def ctest(self, *command, name="one", label="full"):
         words = " ".join(f"[=[{word}]=]" for word in command)
         (self.folder / "CTestTestfile.cmake").write_text(
+            f"include([[{SUPPORT}/timed.cmake]])\n"
             f"add_test({name} {words})\n"
             f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77\n"
             f"  LABELS [[cli;{label}]])\n")
-        self.call("ctest", "--output-junit", "stage.xml")
+        times = self.folder / "stage.cpu"
+        times.mkdir(exist_ok=True)
+        self.call("ctest", "--output-junit", "stage.xml",
+                  env={**os.environ, "POSTBAG_CPU_TIMES": str(times)})
 
     def assert_tally(self, ci, code, last_line):
         done = self.call(sys.executable, SUPPORT / "tally.py", "stage.xml",
@@ -68,6 +73,26 @@ class Tally(unittest.TestCase):
         self.assert_tally("true", 0, "1 passed, 0 failed")
         self.python(PYTHON.format("def test_a(self): self.fail()", 2))
         self.assert_tally("", 1, "0 passed, 1 failed")
+
+    def test_timed_program_gets_its_arguments_unchanged(self):
+        words = ["", "a;b", '"${c}" \\']
+        self.ctest(sys.executable, "-c",
+                   f"import sys; assert sys.argv[1:] == {words}, 0", *words)
+        self.assert_tally("true", 0, "1 passed, 0 failed")
+
+    def test_missing_or_killed_program_fails(self):
+        for command in (["./missing"], ["sh", "-c", "kill -KILL $$"]):
+            self.ctest(*command)
+            self.assert_tally("", 1, "0 passed, 1 failed")
+
+    def test_cpu_times_include_child_processes(self):
+        self.ctest("sh", "-c", '"$@"; true', "sh", sys.executable, "-c",
+                   "import time\nwhile time.process_time() < 0.3: pass")
+        (self.folder / "run").write_text("0m1,000s 0m0,500s\n2m3,0s 0m0,5s\n")
+        said = self.call(sys.executable, SUPPORT / "tally.py", "--run", "run",
+                         "stage.xml").stdout
+        self.assertGreaterEqual(float(said.split("one=")[1].split()[0]), 0.3)
+        self.assertIn("whole run: 125 s of CPU time", said)
 
     def test_python_skips(self):
         for skip in SKIPS:

@@ -30,12 +30,14 @@ build() {
 }
 
 # run_tests PRESET TEST-PRESET [CTEST-OPTION ...]
-# The results are in build/PRESET/TEST-PRESET.xml.  There are three slots per
-# core, since most tests mostly wait; CPU-bound tests take more (the property
-# PROCESSORS).
+# The results are in build/PRESET/TEST-PRESET.xml, and the CPU times in the folder
+# TEST-PRESET.cpu beside it.  There are three slots per core, since most tests
+# mostly wait; CPU-bound tests take more (the property PROCESSORS).
 run_tests() {
-    ctest --preset "$2" "${@:3}" -j $((3 * $(nproc))) \
-        --output-junit "$PWD/build/$1/$2.xml"
+    local results=$PWD/build/$1/$2
+    rm -rf "$results.cpu" && mkdir -p "$results.cpu" || return
+    POSTBAG_CPU_TIMES=$results.cpu ctest --preset "$2" "${@:3}" \
+        -j $((3 * $(nproc))) --output-junit "$results.xml"
 }
 
 # test_label PRESET TEST-PRESET LABEL: builds only what that label's tests need.

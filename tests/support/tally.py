@@ -1,20 +1,26 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Summarises the stages of a test run.  Prints the number of tests, the
-slowest tests, and each test that failed or was skipped.
+slowest tests, and each test that failed or was skipped.  The CPU times come
+first: each test's from the folder BUILD/STAGE.cpu, and the whole run's from
+TIMES.  Those files hold the output of the shell's `times`.
 
-    tally.py BUILD/STAGE.xml ...
+    tally.py [--run TIMES] BUILD/STAGE.xml ...
 
 Reads ctest's JUnit files.  Fails if a file is missing or a test failed.  With
 CI=true in the environment, a skip is a failure too, unless skips.py lists its
 reason.  A case that is left to the release gate must be in a test that the
 gate runs.  A test with a skipped case never counts as passed.
 """
+import argparse
 import collections
 import os
+import re
 import sys
+import textwrap
 import types
 import xml.etree.ElementTree as ElementTree
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 import skips  # noqa: E402
@@ -77,6 +83,31 @@ def slowest(cases, count=5):
                      for seconds, name in times[:count])
 
 
+def cpu_seconds(path):
+    """Adds up the output of `times`, whose decimal mark follows the locale."""
+    return sum(60 * int(minutes) + float(f"{seconds}.{fraction}")
+               for minutes, seconds, fraction
+               in re.findall(r"(\d+)m(\d+)\D(\d+)s", path.read_text()))
+
+
+def print_cpu_times(results, run):
+    in_tests = 0
+    for result in map(Path, results):
+        times = sorted(((cpu_seconds(path), path.name) for path
+                        in result.with_suffix(".cpu").glob("*")), reverse=True)
+        total = sum(seconds for seconds, _ in times)
+        in_tests += total
+        if times:
+            print(f"{result.stem}: {total:.0f} s of CPU time")
+            print(textwrap.fill(
+                " ".join(f"{name}={seconds:.1f}" for seconds, name in times),
+                100, initial_indent="  ", subsequent_indent="  ",
+                break_on_hyphens=False))
+    if run:
+        print(f"whole run: {cpu_seconds(run):.0f} s of CPU time, "
+              f"of which these tests took {in_tests:.0f} s")
+
+
 def tally(path):
     """Prints the summary of one JUnit file.  Returns each test's verdict."""
     stage = os.path.basename(path).removesuffix(".xml")
@@ -101,8 +132,13 @@ def tally(path):
 
 
 def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--run", type=Path)
+    parser.add_argument("results", nargs="+")
+    options = parser.parse_args()
+    print_cpu_times(options.results, options.run)
     counts = collections.Counter(
-        each for path in sys.argv[1:] for each in tally(path))
+        each for path in options.results for each in tally(path))
     line = f"{counts['passed']} passed, {counts['failed']} failed"
     if counts["skipped"]:
         line += f", {counts['skipped']} skipped in whole or in part"
