@@ -29,6 +29,15 @@ build() {
         cmake --build --preset "$1" --target "${2:-all}"
 }
 
+# Lets each Python that the tests start read compiled modules from build/bytecode.
+# Scripts start the first Python in PATH, but need only its standard library.
+use_bytecode() {
+    local fill=tests/support/bytecode.py
+    export PYTHONPYCACHEPREFIX=$PWD/build/bytecode PYTHONDONTWRITEBYTECODE=1
+    { "$Python3_ROOT_DIR/bin/python3" $fill && python3 -S $fill; } ||
+        unset PYTHONPYCACHEPREFIX
+}
+
 # run_tests PRESET TEST-PRESET [CTEST-OPTION ...]
 # The results are in build/PRESET/TEST-PRESET.xml, and the CPU times in the folder
 # TEST-PRESET.cpu beside it.  There are three slots per core, since most tests
