@@ -54,6 +54,42 @@ def postgresql():
         unittest.enterModuleContext(contextlib.ExitStack()), "--fsync=off")
 
 
+@contextlib.contextmanager
+def connected(database):
+    # This module is imported before it is known that paho-mqtt is installed.
+    from postbag_backend.cli.verbs import open_database
+    with contextlib.closing(
+            open_database(postgresql().url(database), True)) as db:
+        yield db
+
+
+def copy_database(source, target):
+    postgresql().sql("SET client_min_messages = warning;"
+                     f" DROP DATABASE IF EXISTS {target} (FORCE);"
+                     f" CREATE DATABASE {target} TEMPLATE {source}",
+                     "template1")
+
+
+@functools.cache
+def template_with_tables():
+    from postbag_backend.store import schema
+    copy_database("template0", "with_tables")
+    with connected("with_tables") as db:
+        schema.create(db)
+    return "with_tables"
+
+
+def postgresql_with_tables(database="postgres"):
+    """Replaces the database with one as `init` leaves it, and returns its URL.
+    A copy is much cheaper than creating the tables. Unlike emptying them, it
+    also undoes a test's changes to the schema."""
+    from postbag_backend.store.restores import breaks
+    copy_database(template_with_tables(), database)
+    with connected(database) as db, db.transaction():
+        breaks.write(db)  # A copy's seal is invalid.
+    return postgresql().url(database)
+
+
 def empty_postgresql():
     postgresql().sql("SET client_min_messages = warning;"
                      "DROP SCHEMA public CASCADE; CREATE SCHEMA public")

@@ -322,7 +322,7 @@ class Postgresql(Rules, unittest.TestCase):
     EMPTY = "TRUNCATE"
 
     def new_database(self):
-        return backend.empty_postgresql().url()
+        return backend.postgresql_with_tables()
 
     def test_setting_committed_late_by_an_insert_only_role_is_sent(self):
         self.converge()

@@ -327,7 +327,7 @@ class Sqlite(Rules, unittest.TestCase):
 
 class Postgresql(Rules, unittest.TestCase):
     def new_database(self) -> str:
-        return backend.empty_postgresql().url()
+        return backend.postgresql_with_tables()
 
 
 if __name__ == "__main__":

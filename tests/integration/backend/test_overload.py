@@ -243,7 +243,7 @@ class Sqlite(Rules, unittest.TestCase):
 
 class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
-        return backend.empty_postgresql().url()
+        return backend.postgresql_with_tables()
 
 
 class WithReports(faultproxy.Proxy):

@@ -84,7 +84,7 @@ class OnSqlite:
 
 class OnPostgresql:
     def new_database(self):
-        return backend.empty_postgresql().url()
+        return backend.postgresql_with_tables()
 
 
 class Contents:

@@ -169,7 +169,7 @@ class Sqlite(Rules, unittest.TestCase):
 
 class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
-        return backend.empty_postgresql().url()
+        return backend.postgresql_with_tables()
 
 
 class Strict(faultproxy.Proxy):

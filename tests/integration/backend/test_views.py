@@ -19,7 +19,7 @@ from postbag_backend import report
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.store import consumers, schema
 from samples import health, message
-from test_page import OnPostgresql, OnSqlite
+from test_page import OnSqlite
 
 VIEWS = "postbag_status", "postbag_fleet"
 EXPECTED = {
@@ -153,7 +153,10 @@ class Sqlite(OnSqlite, Rules, unittest.TestCase):
     pass
 
 
-class Postgresql(OnPostgresql, Rules, unittest.TestCase):
+class Postgresql(Rules, unittest.TestCase):
+    def new_database(self):
+        return backend.empty_postgresql().url()
+
     def add_role(self, name):
         self.sql(f"CREATE ROLE {name}; GRANT ALL ON SCHEMA public TO {name}")
         self.addCleanup(backend.postgresql().sql,
