@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "db/db.h"
+#include "exec_cached.h"
 #include "schema/schema.h"
 #include "unit.h"
 
@@ -117,7 +118,7 @@ void sql_run(struct sqlite3 *db, const char *format, ...)
     va_start(args, format);
     sql = format_sql(format, args);
     va_end(args);
-    if (sqlite3_exec(db, sql, NULL, NULL, NULL) != SQLITE_OK)
+    if (exec_cached(db, sql) != SQLITE_OK)
         fail_msg("%s: %s", sql, sqlite3_errmsg(db));
     sqlite3_free(sql);
 }
