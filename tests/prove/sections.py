@@ -99,7 +99,8 @@ ROUNDS = (
              is_searched=False),
      Section("fuzz", "fuzzers", "libFuzzer on each target", share=NONE),
      Section("paho", "paho_builds",
-             "a high-performance Paho, and those in POSTBAG_PAHO_BUILDS")),
+             "a high-performance Paho, one on the newest OpenSSL, and those in"
+             " POSTBAG_PAHO_BUILDS")),
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 

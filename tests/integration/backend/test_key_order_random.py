@@ -396,7 +396,8 @@ class Sqlite(Run):
         self.call("first.db", ".restore dump", program=["sqlite3"])
 
     def hold_lock(self) -> None:
-        with contextlib.closing(sqlite3.connect("first.db", rig.WAIT_S)) as db:
+        with contextlib.closing(
+                sqlite3.connect("first.db", timeout=rig.WAIT_S)) as db:
             db.execute("BEGIN IMMEDIATE")
             time.sleep(LOCK_S / 2)
 
