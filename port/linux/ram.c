@@ -96,11 +96,13 @@ static unsigned key_of(const struct statfs *fs)
 {
     uint32_t words[4] = {
         (uint32_t)fs->f_type, is_overlay(fs) ? (uint32_t)fs->f_blocks : 0};
+    const unsigned char *bytes = (const unsigned char *)words;
+    const size_t size = sizeof(words);
     unsigned key = 2166136261u;
 
     memcpy(words + 2, &fs->f_fsid, sizeof(fs->f_fsid));
-    for (size_t i = 0; i < sizeof(words); i++)
-        key = (key ^ ((const unsigned char *)words)[i]) * 16777619u;
+    for (size_t i = 0; i < size; i++)
+        key = (key ^ bytes[i]) * 16777619u;
     return key << 2 | 2u;
 }
 

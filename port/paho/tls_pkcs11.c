@@ -38,8 +38,9 @@ static int take_pin(
     struct request *r, char *attribute, struct postbag_fault *why)
 {
     char *value = strchr(attribute, '=');
-    if (value == NULL || !postbag__paho_percent_decode(++value))
+    if (value == NULL || !postbag__paho_percent_decode(value + 1))
         return refuse(why, "invalid percent-encoding in the PIN attribute");
+    value++;
     if (text_prefix(attribute, strlen(attribute), "pin-value=") > 0) {
         r->pin = value;
         return POSTBAG_OK;

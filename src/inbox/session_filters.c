@@ -116,10 +116,11 @@ void postbag__filters_take_answers(
     for (size_t i = 0; i < s->pending; i++) {
         int reason = s->requests[i].reason;
         struct session_filter *f = find(s, s->requests[i].filter);
+        int is_answer = reason != POSTBAG_UNANSWERED;
 
-        if (reason != POSTBAG_UNANSWERED ||
-            (!has_struck && f->strikes < FILTER_STRIKES &&
-                ++f->strikes == FILTER_STRIKES))
+        if (!is_answer && !has_struck && f->strikes < FILTER_STRIKES)
+            is_answer = ++f->strikes == FILTER_STRIKES;
+        if (is_answer)
             take(arg, f, reason);
         has_struck |= reason == POSTBAG_UNANSWERED;
     }

@@ -50,7 +50,8 @@ static bool queue_line(const char *prefix, const char *name, const char *text)
             return false;
         (void)setvbuf(stream, NULL, _IONBF, 0);
     }
-    rewind(stream);
+    (void)fseek(stream, 0, SEEK_SET);
+    clearerr(stream);
     (void)fputs(prefix, stream);
     out_plain(stream, name, strlen(name));
     (void)fputs(name[0] == '\0' ? "" : ": ", stream);

@@ -77,5 +77,6 @@ void lazytime_advise(const char *path)
     (void)printf("lazytime: off; at one message every %d s, this mount option "
                  "would save about %.0f kB of writes per message, or %.0f MB a "
                  "day\n",
-        EXAMPLE_PAUSE_S, bytes * EXAMPLE_PAUSE_S / 1e3, bytes * DAY_S / 1e6);
+        EXAMPLE_PAUSE_S, bytes * (int)EXAMPLE_PAUSE_S / 1e3,
+        bytes * (int)DAY_S / 1e6);
 }

@@ -33,7 +33,7 @@ static void try_guard(postbag_writer *w, sqlite3 *db)
         postbag_transaction tx(w);
         run(db, add_row);
         throw 1;
-    } catch (int) {
+    } catch (int) { // NOLINT(bugprone-empty-catch)
     }
     {
         postbag_transaction left(w);
