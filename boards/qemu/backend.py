@@ -7,7 +7,7 @@ import socket
 import subprocess
 from collections import ChainMap
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from guest import wait_for
 
@@ -48,7 +48,7 @@ class Backend:
         self.client = ["-h", "127.0.0.1", "-p", str(self.plain_port),
                        "-V", "5", "-q", "1"]
 
-    def __enter__(self) -> "Backend":
+    def __enter__(self) -> Self:
         make_certificate(self.folder, "ca")
         for name in ("broker", "gw1"):
             make_certificate(self.folder, name, "-CA", "ca.pem",

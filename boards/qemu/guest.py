@@ -7,6 +7,7 @@ import time
 import uuid
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+from typing import Self
 
 # Generous, because the host may be busy.
 TIMEOUT_S = 600
@@ -90,7 +91,7 @@ class Guest:
                 command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 pass_fds=(shell.fileno(), monitor.fileno()))
 
-    def __enter__(self) -> "Guest":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -32,7 +32,7 @@ from sdcard.programs import Programs
 from targets import ROOT, run
 
 sys.path.append(f"{ROOT}/port/python")
-import postbag  # noqa: E402
+import postbag
 
 PUTS = 1000
 TOPIC, PAYLOAD, READING = "gw/gw1/data/level", bytes(256), {"level": 21.5}

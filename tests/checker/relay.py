@@ -204,7 +204,7 @@ class Relay:
         losses = [
             Loss(row["first"], row["last"], row["messages"], row["reason"],
                  row["exact"] == "yes",
-                 datetime.fromisoformat(row["at"][:-1] + "+00:00").timestamp())
+                 datetime.fromisoformat(row["at"]).timestamp())
             for row in self.device.rows("lost ls", self.dest)]
         dropped = {seq for seq, in self.device.db.execute(
             "SELECT seq FROM outbox_status"

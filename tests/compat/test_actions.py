@@ -12,9 +12,9 @@ import released
 import rig
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
-import machines  # noqa: E402
-from machines import Machine  # noqa: E402
-from stalls import Mode  # noqa: E402
+import machines
+from machines import Machine
+from stalls import Mode
 
 BEGUN = "its work had begun"
 

@@ -93,13 +93,13 @@ import test_cli
 import test_setup
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
-import backend  # noqa: E402
-import psycopg  # noqa: E402
-import samples  # noqa: E402
-import scene  # noqa: E402
-from postbag_backend import RetryLater  # noqa: E402
-from postbag_backend.cli import arguments  # noqa: E402
-from postbag_backend.cli.verbs import open_database  # noqa: E402
+import backend
+import psycopg
+import samples
+import scene
+from postbag_backend import RetryLater
+from postbag_backend.cli import arguments
+from postbag_backend.cli.verbs import open_database
 
 PROGRAM = [sys.executable, "-B", "-m", "postbag_backend"]
 HANDLERS = release.FROZEN / "backend"

@@ -13,10 +13,10 @@ import released
 import rig
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
-import backend  # noqa: E402
-import services  # noqa: E402
-from postbag_backend.cli.verbs import open_database  # noqa: E402
-from test_restores_relay import Board, Case  # noqa: E402
+import backend
+import services
+from postbag_backend.cli.verbs import open_database
+from test_restores_relay import Board, Case
 
 
 class OnPostgresql(Case):

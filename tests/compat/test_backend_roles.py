@@ -9,9 +9,9 @@ import released
 import rig
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
-import backend  # noqa: E402, F401
-import workers  # noqa: E402
-from test_command import PROGRAM  # noqa: E402
+import backend  # noqa: F401
+import workers
+from test_command import PROGRAM
 
 
 class Released(workers.Case):

@@ -20,7 +20,7 @@ import release
 import rig
 
 sys.path.insert(1, str(release.HERE.parent / "integration/clients"))
-import node_tools  # noqa: E402
+import node_tools
 
 PORT = release.HERE.parents[1] / "port"
 PROPERTIES = ("type", "partitionkey", "keyversion", "unit", "status")

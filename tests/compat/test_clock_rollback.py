@@ -10,8 +10,8 @@ import released
 import rig
 
 sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
-import test_doubted_times  # noqa: E402
-from test_true_times import OFFSETS_S, PUTS, Gateway  # noqa: E402
+import test_doubted_times
+from test_true_times import OFFSETS_S, PUTS, Gateway
 
 
 class Fallback(test_doubted_times.Case):

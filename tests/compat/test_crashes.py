@@ -11,7 +11,7 @@ import released
 import rig
 
 sys.path.append(str(release.HERE.parent / "integration"))
-import test_starter_product as product  # noqa: E402
+import test_starter_product as product
 
 WITHOUT_BUG = [(name, mark, code.replace(
     "_exit(99);", 'return postbag_reply_text(w, cmd, "works");'))

@@ -20,7 +20,7 @@ import test_receipts
 import test_setup
 
 sys.path.insert(1, str(release.HERE.parent / "integration/clients"))
-import node_tools  # noqa: E402
+import node_tools
 
 NO_JITTER = "start_jitter_ms = 5s", "start_jitter_ms = 1"
 VALVE = '{"valve":"inlet","open":true}'

@@ -17,7 +17,7 @@ import rig
 import test_receipts
 
 sys.path.insert(1, str(release.HERE.parent / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 DISK_BYTES = 4 << 20
 RECEIPTS = {"receipt_topic": "gw/r", "receipt_s": 1, "source": "/gw",

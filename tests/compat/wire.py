@@ -79,7 +79,7 @@ def property_name(text):
     return text.split(":")[0]
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def released_names():
     """Returns the names of all MQTT user properties and JSON members that
     occur in the recorded messages of any release."""

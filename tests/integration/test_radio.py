@@ -11,9 +11,9 @@ from pathlib import Path
 import rig
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "bench/cellular"))
-import emulator  # noqa: E402
-import ends  # noqa: E402
-import scenarios  # noqa: E402
+import emulator
+import ends
+import scenarios
 
 
 class Radio(unittest.TestCase):

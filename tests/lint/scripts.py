@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Run flake8, mypy and shellcheck on the scripts that are not exempt.
+"""Run ruff, mypy and shellcheck on the scripts that are not exempt.
 
     scripts.py [ROOT]
 
@@ -15,6 +15,8 @@ import sys
 from pathlib import Path
 
 FOLDERS = (".ci", "src", "include", "port", "boards", "tests", "docs")
+RUFF = ["ruff", "check", "--quiet", "--no-cache", "--config",
+        str(Path(__file__).resolve().parents[2] / "ruff.toml")]
 FROZEN = re.compile(r"tests/compat/\d+\.\d+\.\d+/")
 
 
@@ -52,8 +54,11 @@ def main(root):
     python, shell = new_scripts()
     source = [path for path in python if not path.startswith("tests/")]
     checks = [
-        (["flake8"], python),
+        (RUFF, python),
+        # Most rules for white space exist only as a preview.
+        ([*RUFF, "--preview", "--select=E,W"], python),
         (["mypy", "--strict", "--scripts-are-modules",
+          f"--python-executable={sys.executable}", "--python-version=3.11",
           "--follow-imports=silent", "--cache-dir=/dev/null"], source),
         (["shellcheck", "--external-sources"], shell),
     ]

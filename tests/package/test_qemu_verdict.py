@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "boards/qemu"))
-from verdict import Facts, faults  # noqa: E402
+from verdict import Facts, faults
 
 
 def message(name, version):

@@ -109,6 +109,18 @@ class Commands(unittest.TestCase):
         self.assertIn("Node 26 or later, but found 18.20.4.",
                       self.failure(TESTS, "--full"))
 
+    def test_only_the_longer_runs_need_cmocka_2_and_the_linters(self):
+        self.mock("bin/pkg-config", "echo 1.1.5")
+        self.mock("bin/ruff", "exit 127")
+        self.mock("bin/mypy", "echo mypy 1.0.1")
+        self.assertNotIn("The tests need", self.failure(TESTS))
+        output = self.failure(TESTS, "--full")
+        for text in ("cmocka 2.0 or later, but found 1.1.5.",
+                     "ruff 0.16 or later, but found none.",
+                     "mypy 2.3 or later, but found 1.0.1.",
+                     "install micromamba"):
+            self.assertIn(text, output)
+
     def test_old_paho(self):
         self.preload(MOCK_OLD_PAHO)
         self.assert_both_say("Paho 1.3.9", "1.3.12 or later", "newer Paho")

@@ -43,7 +43,7 @@ def declared_tests(text):
     return tests or [parse_test(condition, [])]
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def parse(script):
     """Returns the top-level statements.  A script that this Python cannot
     parse has none, and reports its error when it runs as a test."""

@@ -20,7 +20,7 @@
 # --no-install only lists what is missing and fails if anything is.  Used by
 # tests/run, .ci/run and the demo; apt-get with sudo if you are not root.  On a
 # system without apt, it names the missing programs, headers and modules.
-# tests/support/toolchain provides the tests' newer GCC, CMake and Node.
+# tests/support/toolchain provides the tests' newer tools.
 set -euo pipefail
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
@@ -31,7 +31,7 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make
     python3-sqlalchemy python3-aiosqlite)
-full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
+full=(clang clang-tidy-22 shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0
@@ -52,10 +52,9 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt faketime)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
-# The linters of other LLVM versions disagree, so their tests skip without 14.
+# Other versions of clang-format disagree, so its test skips without 14.
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
     test+=(clang-format-14)
-    full+=(clang-tidy-14)
 fi
 
 usage() {

@@ -63,7 +63,7 @@ for package; do
         continue
     fi
     case $package in
-    lib* | *-dev | *-keyring | python3-typeshed | tpm2-openssl | lua-sql-*)
+    lib* | *-dev | *-keyring | tpm2-openssl | lua-sql-*)
         unchecked+=("$package")
         ;;
     mkdocs-material) need_module material ;;

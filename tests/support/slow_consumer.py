@@ -7,7 +7,7 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]
                     / "boards/host/examples/backend"))
-import consumer_sqlite  # noqa: E402
+import consumer_sqlite
 
 
 def slow_effect(db, event, effect=consumer_sqlite.effect):

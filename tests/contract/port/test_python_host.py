@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[3] / "port/python"))
-import postbag  # noqa: E402
+import postbag
 
 PLUGIN, COMMAND = sys.argv[1:]
 

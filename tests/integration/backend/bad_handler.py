@@ -102,7 +102,7 @@ def blocks_on_a_lock(db):
 def catches_the_interruption(db):
     try:
         sleeps(db)
-    except BaseException:
+    except BaseException:  # noqa: S110
         pass
 
 

@@ -24,7 +24,7 @@ import services
 import workers
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "clients"))
-import node_tools  # noqa: E402
+import node_tools
 
 EXAMPLES = "boards/host/examples"
 KINDS = ("c", "py", "js")

@@ -12,7 +12,7 @@ import time
 import unittest
 from unittest import mock
 
-import backend  # noqa: F401
+import backend
 import rig
 import samples
 from postbag_backend.protocol.settings_document import COMMAND_KEY

@@ -11,7 +11,7 @@ from mqttwire import CONNECT, packet, text
 
 sys.path += [str(backend.ROOT / "tests" / folder)
              for folder in ("bench/fleet", "integration")]
-import parts  # noqa: E402
+import parts
 
 
 class Sizing(rig.Case):

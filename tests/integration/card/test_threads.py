@@ -11,7 +11,7 @@ import rig
 from fixture import CardCase
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "checker"))
-import backend  # noqa: E402
+import backend
 
 # The time between two probes, each of which is an alarm and a command.
 PROBE_S = 1.1

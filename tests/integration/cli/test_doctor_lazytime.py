@@ -10,7 +10,7 @@ import unittest
 from harness import CliTest
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 
 class Lazytime(CliTest):

@@ -14,7 +14,7 @@ import unittest
 from harness import ERROR, OK, RelayCase, wait_for
 
 COMPAT = pathlib.Path(__file__).resolve().parents[2] / "compat"
-ROUNDS = int(os.environ.get("ROUNDS", 4))
+ROUNDS = int(os.environ.get("ROUNDS", "4"))
 OURS = "FROM sqlite_schema WHERE name GLOB '*box*' AND sql NOT NULL"
 REPORT = "another program dropped"
 RETIRED = "outbox_receipt_keep", "outbox_receipt_extra", "outbox_receipt_pause"

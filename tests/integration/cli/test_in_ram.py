@@ -15,7 +15,7 @@ from forwarding import LONG
 from harness import RelayCase, need, wait_for
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 
 class InRam(RelayCase):

@@ -14,7 +14,7 @@ from harness import OK, RelayCase, need
 import rig
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 DISK_BYTES = 16 << 20
 

@@ -19,7 +19,7 @@ from harness import POSTBAG, RelayCase, need, wait_for
 import rig
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 MIB = 1 << 20
 NOBODY = 65534

@@ -16,7 +16,7 @@ from harness import OK, POSTBAG, RelayCase, need
 import rig
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 DISK_BYTES = 4 << 20
 

@@ -18,7 +18,7 @@ from harness import OK, UNSOUND, RelayCase, wait_for
 import rig
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
-import mounts  # noqa: E402
+import mounts
 
 STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
 

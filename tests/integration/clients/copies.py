@@ -51,9 +51,9 @@ def own():
 
 
 def block(db=None, body=lambda: None):
-    with postbag.transaction(db or state.db) as db:
+    with postbag.transaction(db or state.db) as inside:
         body()
-        postbag.put(db, "t", "x")
+        postbag.put(inside, "t", "x")
 
 
 def plain():
@@ -133,7 +133,7 @@ OTHERS = {
         os.open(PATH + end, mode) for end in ("", "-wal", "-shm")
         for mode in (os.O_RDONLY, os.O_RDWR)),
     "hold": lambda: setattr(
-        state, "held", [open(os.devnull) for _ in range(9)]),
+        state, "held", [open(os.devnull) for _ in range(9)]),  # noqa: SIM115
     "only-posix-locks": only_posix_locks,
     "release": lambda: state.held.clear(),
 }

@@ -14,7 +14,7 @@ import node_tools
 from node_tools import HERE, MODULES, ROOT
 
 sys.path.append(str(ROOT / "tests/lint"))
-import scripts  # noqa: E402
+import scripts
 
 DECLARATIONS = ROOT / "port/node/postbag.d.ts"
 SOURCE = [ROOT / "port/node/postbag.js",

@@ -17,7 +17,7 @@ import rig
 from node_tools import HERE
 
 sys.path.insert(0, str(languages.Python.CLIENT.parent))
-import postbag  # noqa: E402
+import postbag
 
 ID = "01234567-89ab-4def-8123-456789abcdef"
 

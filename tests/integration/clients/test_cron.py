@@ -14,7 +14,7 @@ import rig
 from node_tools import ROOT
 
 sys.path.insert(1, str(ROOT / "tests/checker"))
-import mounts  # noqa: E402
+import mounts
 
 EXAMPLES = ROOT / "boards/host/examples"
 CRON = [*mounts.seeing(os.path.dirname(rig.COMMAND), "/usr/local/bin"),

@@ -10,7 +10,7 @@ import rig
 from node_tools import ROOT
 
 sys.path.insert(1, str(ROOT / "tests/checker"))
-import mounts  # noqa: E402
+import mounts
 
 SECTOR = 4096
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The table of scenarios, and every place where the ways must differ."""
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from typing import NamedTuple
 
 from bench import BEGUN, Command
@@ -27,7 +27,7 @@ class Scenario(NamedTuple):
 
 DONE = Ending(1, "done", "ok")
 EXPIRED = Ending(0, "expired", "expired")
-NOW = datetime.now(timezone.utc)
+NOW = datetime.now(UTC)
 PAST, FUTURE = "2025-01-31T12:00:00Z", "2999-01-31T12:00:00Z"
 HOUR_S = 3600
 TIME_PASSES = "expires_ms = 2, mono_ms = mono_ms - 2"

@@ -291,10 +291,9 @@ class Long(Guide):
             "[postbag]\ndb = trial.db\nsource = /gateways/gw1\nrun_dir = run\n"
             f"max_bytes = {limit}000000\n"
             "[mqtt]\nuri = tcp://127.0.0.1:18830\n"))
-        reader.commands("\n".join((
-            "rm trial.db*", init,
-            "postbag relay --config relay.ini 2>relay.log &",
-            "cat relay.log  # next try", insert)))
+        reader.commands(f"rm trial.db*\n{init}\n"
+                        "postbag relay --config relay.ini 2>relay.log &\n"
+                        f"cat relay.log  # next try\n{insert}")
         code, said = reader.type(insert)
         self.assertNotEqual(code, 0)
         self.assertIn("outbox is full", said)

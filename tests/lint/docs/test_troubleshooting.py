@@ -11,7 +11,7 @@ import unittest
 import pages
 
 sys.path.append(os.path.join(pages.ROOT, "port/backend"))
-from postbag_backend import remedies  # noqa: E402
+from postbag_backend import remedies
 
 PAGE = (pages.read("docs/troubleshooting.md")
         + pages.read("docs/backend/troubleshooting.md"))

@@ -76,4 +76,4 @@ def _read(buffer: bytes, left: int) -> tuple[str, int]:
 
 
 if _read_strictly:
-    setattr(_properties, "readUTF", _read)
+    setattr(_properties, "readUTF", _read)  # noqa: B010

@@ -6,6 +6,7 @@ import logging
 import re
 import socket
 import socketserver
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -86,7 +87,7 @@ class _Server(socketserver.ThreadingTCPServer):
         super().process_request(request, client_address)
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        log.debug("an HTTP connection has failed", exc_info=True)
+        log.debug("an HTTP connection has failed", exc_info=sys.exception())
 
 
 class _Request(BaseHTTPRequestHandler):
