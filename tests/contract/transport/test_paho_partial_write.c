@@ -30,9 +30,11 @@ void __libc_free(void *block);
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 void free(void *block)
 {
-    if (frees_until_pause > 0 && --frees_until_pause == 0) {
-        (void)sem_post(&paused);
-        (void)usleep(PAUSE_US);
+    if (frees_until_pause > 0) {
+        if (--frees_until_pause == 0) {
+            (void)sem_post(&paused);
+            (void)usleep(PAUSE_US);
+        }
     }
     __libc_free(block);
 }

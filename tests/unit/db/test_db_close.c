@@ -66,8 +66,8 @@ static int64_t rows_after(const char *command)
 
 PLAIN_CASE(test_last_close_invalidates_the_wal_but_keeps_its_disk_blocks)
 {
-    const unsigned modes[] = {
-        DB_WRITE, DB_ALONE, DB_WRITE | DB_SINGLE, DB_WRITE | DB_PADDED};
+    const unsigned modes[] = {DB_WRITE, DB_ALONE,
+        DB_WRITE | (unsigned)DB_SINGLE, DB_WRITE | (unsigned)DB_PADDED};
     struct stat before;
     struct stat after;
 
