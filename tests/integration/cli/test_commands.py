@@ -695,7 +695,7 @@ class Vacuum(CliTest):
         text = self.ok("vacuum", self.db)
         after = os.path.getsize(self.db)
         self.assertRegex(text, rf"^{before} bytes .* before, {after} \(")
-        self.assertLess(after, 200000)
+        self.assertLess(after, 200000 + 17 * 4096)  # the added tables
         self.assertIn("sound", self.ok("verify", self.db))
         self.refused(NOT_FOUND, "no.db", "vacuum", self.path("no.db"))
 
