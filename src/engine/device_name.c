@@ -9,7 +9,6 @@
 #include "base/abi.h"
 #include "base/utf8.h"
 #include "db/wal.h"
-#include "schema/added_tables.h"
 
 /* Compares the device's current name, `name`, with the name stored in the database.
  * Returns 1 if they are equal, 0 if not, or an error.  Sets n->previous to the name
@@ -36,10 +35,11 @@ static int load(struct device_name *n, struct lease *lease, const char *name)
 
 static int store(const struct engine_context *ctx, const char *name)
 {
+    /* The start has tried to add the table, and the next start tries again. */
+    if (!postbag__has_column(ctx->db, "outbox_name", "previous"))
+        return POSTBAG_OK;
     int err = postbag__db_check_room(ctx->db, ctx->port, 0);
 
-    if (err == POSTBAG_OK)
-        err = postbag__tables_complete(ctx->db, ctx->port);
     if (err == POSTBAG_OK)
         err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)

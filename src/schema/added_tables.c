@@ -102,17 +102,12 @@ int postbag__tables_add(struct db *db)
 }
 
 /* A new table takes a free page, and a damaged freelist can name a page that holds the
- * application's rows.  The check reads the whole database and delays the start, so a large
- * database goes without it. */
+ * application's rows. */
 static int check_freelist(struct db *db)
 {
     struct page_check check = {0};
-    int err = SQL_FIND(db,
-        "SELECT 1 FROM pragma_page_count, pragma_page_size, "
-        "pragma_freelist_count"
-        " WHERE freelist_count AND (page_count - freelist_count) * page_size "
-        "<= ?1",
-        SQL_INT(CHECK_MAX_BYTES));
+    int err = SQL_FIND(
+        db, "SELECT 1 FROM pragma_freelist_count WHERE freelist_count");
 
     if (err == 1)
         err = postbag__check_pages(db, &check);
@@ -142,10 +137,21 @@ int postbag__tables_complete(struct db *db, const struct postbag_port *port)
     return postbag__db_end(db, err);
 }
 
+/* The check of the freelist reads the whole database, which would delay a start. */
+static int is_slow_to_check(struct db *db)
+{
+    return SQL_FIND(db,
+        "SELECT 1 FROM pragma_page_count, pragma_page_size,"
+        " pragma_freelist_count WHERE freelist_count"
+        " AND (page_count - freelist_count) * page_size > ?1",
+        SQL_INT(CHECK_MAX_BYTES));
+}
+
 void postbag__tables_upgrade(struct db *db, const struct postbag_port *port)
 {
     const struct postbag_fault was = db->fault;
 
-    if (postbag__tables_complete(db, port) != POSTBAG_OK)
+    if (is_slow_to_check(db) != 0 ||
+        postbag__tables_complete(db, port) != POSTBAG_OK)
         db->fault = was;
 }

@@ -4,9 +4,9 @@
  * and an older one gets them from `init`, `migrate` or the relay's start.
  *
  * That step fails while the disk is full, and no read-only command takes it.  So code that
- * starts the relay, drains the outbox, only reads, or runs in a client must not assume
- * these tables.  It tests for one, and creates just the one that it writes.  All other code
- * calls postbag__tables_add or postbag__tables_complete first.
+ * starts the relay, drains the outbox or inbox, only reads, or runs in a client must not
+ * assume these tables.  It tests for one, and creates just the one that it writes.  All
+ * other code calls postbag__tables_add or postbag__tables_complete first.
  */
 #ifndef POSTBAG_SRC_SCHEMA_ADDED_TABLES_H
 #define POSTBAG_SRC_SCHEMA_ADDED_TABLES_H
@@ -29,7 +29,7 @@ POSTBAG_CHECK int postbag__tables_complete(
     struct db *db, const struct postbag_port *port);
 
 /* Like postbag__tables_complete, but ignores a failure, since a database that is full, busy
- * or damaged must still open. */
+ * or damaged must still open.  It leaves a large database with free pages as it is. */
 void postbag__tables_upgrade(struct db *db, const struct postbag_port *port);
 
 /* Raises SQLite's schema_version to a value that is fit for runs.  The runs of `version`

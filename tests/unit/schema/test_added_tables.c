@@ -73,6 +73,16 @@ CASE(test_relay_on_a_full_disk_drains_and_its_next_start_adds_the_tables)
     assert_int_equal(count_tables(b), all);
 }
 
+CASE(test_start_takes_no_unchecked_free_page_of_a_large_database)
+{
+    sql_run(b->w.t.app, "CREATE TABLE large AS SELECT zeroblob(17 << 20)");
+    (void)make_older(b);
+    int64_t older = count_tables(b);
+
+    relay_open(&b->r);
+    assert_int_equal(count_tables(b), older);
+}
+
 CASE(test_name_that_the_application_has_taken_keeps_no_other_table_away)
 {
     int64_t all = make_older(b);
