@@ -17,7 +17,7 @@ from pathlib import Path
 import languages
 import rig
 from node_tools import HERE
-from test_handlers import BOOT, HOUR_MS, OTHER_BOOT, mono_ms
+from test_handlers import BOOT, CRASHED, HOUR_MS, OTHER_BOOT, mono_ms
 
 FULL = ("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
         " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
@@ -215,6 +215,18 @@ class Actions(Programs):
             "ok,other": rejected("unknown command: drain"),
             "ok,denied": rejected("another consumer has already answered")})
         self.assertEqual(self.calls(), ["run hold"])
+
+    def test_command_whose_attempts_a_handler_has_used_up_does_not_begin(self):
+        """An earlier version of the program had a handler for this name. Its
+        changes were rolled back, so nothing has moved."""
+        self.store("ok,used up", attempts=1000)
+        self.store("ok,crashed", attempts=1000, error=CRASHED, expires_ms=None)
+        self.store("ok,tried", attempts=1)
+        self.app()
+        self.assertEqual(self.endings(), {
+            "ok,used up": ("dead", "failed", None, 1),
+            "ok,crashed": ("dead", "failed", CRASHED, 1), "ok,tried": DONE})
+        self.assertEqual(self.calls(), ["run ok,tried"])
 
     def test_command_whose_deadline_passes_in_the_commit_does_not_begin(self):
         """Both commands are counted in one transaction. The trigger leaves the
