@@ -265,7 +265,7 @@ class Rules(Server):
         self.report("9f9f9f")
         self.send("y")
         self.expire()
-        self.assertEqual(self.marks(), [FIRST])
+        self.assertCountEqual(self.marks(), [FIRST, "9f9f9f"])
 
 
 class Sqlite(OnSqlite, Rules, unittest.TestCase):

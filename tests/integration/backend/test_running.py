@@ -69,6 +69,12 @@ class Rules(Server):
         prune.tidy(self.db)
         self.assertEqual(self.sql("SELECT id FROM postbag_running"), [])
 
+    def test_gateway_that_could_not_report_its_mark_is_asked_too(self) -> None:
+        """A relay reports only its stream while another has the write lock."""
+        self.receive(health(inbox=MARK.partition("-")[0]))
+        self.outlast("x", RUNNING)
+        self.assert_warns(0)
+
     def test_reply_settles_it(self) -> None:
         self.outlast("x", RUNNING)
         self.receive(reply("x", status="done"))

@@ -64,10 +64,15 @@ IS_RECENT = f"{ALARM} > {{now}} - {WEEK_MS}"
 HAS_WORK = f"""({IS_RECENT} OR (SELECT min(gateway) FROM postbag_command
   WHERE state = 'unknown') IS NOT NULL)"""
 # The mark must be in the stored report too, because restoring an earlier
-# release's dump can leave the table of marks as it was.
-REPORTED_MARK = """(SELECT nullif(m.mark, '') FROM postbag_inbox_mark AS m
-  WHERE m.gateway = g.name
-  AND g.health <> replace(g.health, '"' || m.mark || '"', ''))"""
+# release's dump can leave the table of marks as it was. A relay that could not
+# write has reported only the stream. That proves nothing, but the gateway can
+# still be asked whether it has a command.
+IS_REPORTED = """g.health <> replace(g.health, '"' || {} || '"', '')"""
+STREAM = f"substr(m.mark, 1, {STREAM_DIGITS})"
+REPORTED_MARK = f"""(SELECT CASE
+    WHEN {IS_REPORTED.format("m.mark")} THEN m.mark
+    WHEN {IS_REPORTED.format(STREAM)} THEN {STREAM} END
+  FROM postbag_inbox_mark AS m WHERE m.gateway = g.name AND m.mark <> '')"""
 
 # These expressions are for a row of postbag_command.
 ITS_DOUBT = "postbag_doubt AS d WHERE d.gateway = postbag_command.gateway"
