@@ -25,8 +25,10 @@ class Failure(Exception):
 
 
 def find(program: str) -> str:
-    """Debian keeps servers outside a normal user's PATH."""
-    folders = sorted(glob.glob("/usr/lib/postgresql/*/bin"), reverse=True)
+    """Debian keeps servers outside a normal user's PATH. A PostgreSQL server
+    in PATH is preferred."""
+    folders = [] if shutil.which("initdb") else sorted(
+        glob.glob("/usr/lib/postgresql/*/bin"), reverse=True)
     path = shutil.which(program, path=os.pathsep.join(
         [*folders, *os.get_exec_path(), "/usr/sbin"]))
     if path is None:
