@@ -163,7 +163,8 @@ CASE(test_idle_relay_checkpoints_on_a_full_disk)
     relay_idle_ms(r, 11000);
     sql_run(b->w.t.app, "PRAGMA user_version = 1");
     relay_step(r);
-    assert_in_range(wal_frames(b), 1, 5);
+    /* The relay's trigger for a full disk takes four of them, in the schema. */
+    assert_in_range(wal_frames(b), 1, 6);
     assert_int_equal(r->errors, 0);
 }
 
