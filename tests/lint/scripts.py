@@ -16,7 +16,7 @@ from pathlib import Path
 
 FOLDERS = (".ci", "src", "include", "port", "boards", "tests", "docs")
 RUFF = ["ruff", "check", "--quiet", "--no-cache", "--config",
-        str(Path(__file__).resolve().parents[2] / "ruff.toml")]
+        str(Path(__file__).resolve().parents[2] / ".ruff.toml")]
 FROZEN = re.compile(r"tests/compat/\d+\.\d+\.\d+/")
 
 
