@@ -17,9 +17,9 @@ sys.path += [str(PACKAGE), str(ROOT / "boards/host/examples/backend")]
 import services  # noqa: E402
 
 # Only the classes for PostgreSQL in these files need it.
-QUICK = ("test_doubts.py", "test_held.py", "test_key_order.py",
-         "test_remote.py", "test_results.py", "test_running.py",
-         "test_tables.py", "test_wire.py")
+QUICK = ("test_bundles.py", "test_doubts.py", "test_held.py",
+         "test_key_order.py", "test_remote.py", "test_results.py",
+         "test_running.py", "test_tables.py", "test_wire.py")
 DEBIAN_PYTHON = "/usr/bin/python3"
 
 

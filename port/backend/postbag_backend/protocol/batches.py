@@ -29,25 +29,27 @@ def has_events(content_type: str | None, payload: bytes) -> bool:
 
 def events(payload: bytes) -> list[bytes]:
     """The text of each event in a JSON array, which may be compressed."""
-    body = _body(payload, compressed=payload.startswith(ZLIB_MAGIC))
+    body = unpacked(payload, compressed=payload.startswith(ZLIB_MAGIC))
     return _limited(_split_array(body))
 
 
 def raw_payloads(payload: bytes) -> list[bytes]:
     """The payloads of a batch that begins with RAW_MAGIC."""
-    return _limited(_split_raw(_body(payload[4:], compressed=payload[3] == 1)))
+    body = unpacked(payload[4:], compressed=payload[3] == 1)
+    return _limited(_split_raw(body))
 
 
-def _body(data: bytes, compressed: bool) -> bytes:
+def unpacked(data: bytes, compressed: bool, kind: str = "batch") -> bytes:
+    """The plain body, of which no more than the limit is ever inflated."""
     stream = zlib.decompressobj()
     try:
         body = stream.decompress(data, MAX_BYTES + 1) if compressed else data
     except zlib.error as error:
-        raise ValueError(f"the batch is damaged: {error}") from error
+        raise ValueError(f"the {kind} is damaged: {error}") from error
     if len(body) > MAX_BYTES:
-        raise ValueError(f"the batch has more than {MAX_BYTES} bytes")
+        raise ValueError(f"the {kind} has more than {MAX_BYTES} bytes")
     if compressed and (not stream.eof or stream.unused_data):
-        raise ValueError("the batch is not one whole zlib stream")
+        raise ValueError(f"the {kind} is not one whole zlib stream")
     return body
 
 

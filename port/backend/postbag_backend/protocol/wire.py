@@ -4,7 +4,8 @@ from dataclasses import replace
 from typing import Any
 
 from ..model import NO_MEMORY, UNREADABLE, Arrival, Health, Message, Publish
-from . import batches, control, limits, remote, settings_document, structured
+from . import (batches, bundles, control, limits, remote, settings_document,
+               structured)
 from .topics import Topics
 
 EVENT_TYPE = "application/cloudevents+json"
@@ -20,6 +21,8 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
             raise ValueError("the topic names no gateway")
         if UNREADABLE in publish.properties:
             raise ValueError(publish.properties[UNREADABLE])
+        if bundles.is_bundle(subtopic, publish):
+            return _unbundle(topics, publish, whole)
         arrivals = _unpack(whole, subtopic == topics.health)
     except ValueError as error:
         arrivals = [_malformed(whole, error)]
@@ -30,19 +33,7 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
         arrivals = [arrival for arrival in arrivals
                     if "sequence" in arrival.message.attributes]
     for arrival in arrivals:
-        if quality := arrival.message.time_quality:  # for readers of the table
-            arrival.message.attributes["timequality"] = quality
-        if subtopic == topics.replies and remote.is_reply(arrival.message):
-            arrival.answers_request = True
-        elif subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):
-            _mark_settings(arrival,
-                           subtopic == settings_document.REPORT_SUBTOPIC)
-        if arrival.control is None:
-            arrival.live = not publish.retained
-        elif publish.retained and isinstance(arrival.control, Health):
-            arrival.live, arrival.control.is_retained = False, True
-        if arrival.live and "sequence" in arrival.message.attributes:
-            arrival.mqtt5 = bool(publish.properties)
+        _mark(arrival, topics, subtopic, publish)
     return arrivals
 
 
@@ -68,6 +59,33 @@ def is_answer_by(worker: str, publish: Publish) -> bool:
     """Recognises a worker's own answer without the cost of parsing it."""
     return (not publish.properties and publish.topic.endswith("/answer")
             and publish.payload.endswith(f',"by":"{worker}"}}'.encode()))
+
+
+def _unbundle(topics: Topics, publish: Publish,
+              whole: Message) -> list[Arrival]:
+    """Each message has an id, so none is a question, a report or a batch."""
+    arrivals = list(map(Arrival, bundles.messages(topics, whole)))
+    start = len(topics.join(whole.gateway, ""))
+    for arrival in arrivals:
+        _mark(arrival, topics, arrival.message.topic[start:], publish)
+    return arrivals
+
+
+def _mark(arrival: Arrival, topics: Topics, subtopic: str,
+          publish: Publish) -> None:
+    """Adds what follows from the message's subtopic and from its PUBLISH."""
+    if quality := arrival.message.time_quality:  # for readers of the table
+        arrival.message.attributes["timequality"] = quality
+    if subtopic == topics.replies and remote.is_reply(arrival.message):
+        arrival.answers_request = True
+    elif subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):
+        _mark_settings(arrival, subtopic == settings_document.REPORT_SUBTOPIC)
+    if arrival.control is None:
+        arrival.live = not publish.retained
+    elif publish.retained and isinstance(arrival.control, Health):
+        arrival.live, arrival.control.is_retained = False, True
+    if arrival.live and "sequence" in arrival.message.attributes:
+        arrival.mqtt5 = bool(publish.properties)
 
 
 def _mark_settings(arrival: Arrival, is_report: bool) -> None:
