@@ -8,6 +8,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
+import bytecode
+
 ROOT = Path(__file__).resolve().parents[2]
 COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
            "0.4.0": "8f005116", "0.5.0": "ef543d8e", "0.6.0": "e9b54177",
@@ -17,6 +19,7 @@ COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
 # Only this release is a fallback, and the other side of a staged upgrade. The
 # earlier ones only write data for tests of upgrades.
 LAST = list(COMMITS)[-1]
+BACKEND = Path("port/backend/postbag_backend")
 
 
 def extract(version, folder, part=""):
@@ -33,6 +36,10 @@ def extract(version, folder, part=""):
     os.makedirs(folder, exist_ok=True)
     subprocess.run(["tar", "-xC", folder, "--skip-old-files"], input=archive,
                    check=True)
+    if BACKEND.is_relative_to(part):
+        package = Path(folder, BACKEND.relative_to(part))
+        if package.exists():
+            bytecode.share(package, f"backend-{version}")
 
 
 @functools.cache
@@ -42,7 +49,9 @@ def checkout(version):
     folder.mkdir(parents=True, exist_ok=True)
     with open(folder / "lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        extract(version, folder)
+        if not (folder / "complete").exists():
+            extract(version, folder)
+            (folder / "complete").touch()
     return folder
 
 

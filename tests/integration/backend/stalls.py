@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 """A base class for tests of lost commands. Each gateway is a real relay with
 the file from `postbag setup --remote`, behind a link that can stall."""
-import compileall
 import contextlib
 import enum
 import json
@@ -201,7 +200,6 @@ class Board:
 class Case(test_restores_relay.Case):
     def setUp(self):
         super().setUp()
-        compileall.compile_dir("postbag_backend", quiet=1)
         Path("handler").write_text(HANDLER)
         Path("ran").touch()
         self.probes = 0

@@ -18,6 +18,7 @@ import time
 from pathlib import Path
 
 import backend
+import bytecode
 import rig
 from postbag_backend.cli.verbs import open_database
 from postbag_backend.model import Error
@@ -105,7 +106,8 @@ class Case(rig.Case):
     def setUp(self):
         super().setUp()
         self.enterContext(contextlib.chdir(self.folder))
-        shutil.copytree(backend.PACKAGE / "postbag_backend", "postbag_backend")
+        bytecode.symlink(backend.PACKAGE / "postbag_backend",
+                         "postbag_backend")
         Path("app.py").write_text(HANDLER)
         self.starts = 0
 

@@ -10,7 +10,6 @@ by side, each with its own worker, database and topics. A worker that ends is
 started again at once. For each kind, the test prints how long the good
 gateway's messages were delayed.
 """
-import compileall
 import contextlib
 import shutil
 import signal
@@ -95,7 +94,6 @@ class Kinds:
     def setUp(self):
         super().setUp()
         shutil.copy(Path(backend.__file__).with_name("bad_handler.py"), ".")
-        compileall.compile_dir("postbag_backend", quiet=1)  # faster restarts
         self.enterContext(contextlib.closing(sqlite3.connect(
             "locked.db", isolation_level=None))).execute("BEGIN IMMEDIATE")
 

@@ -339,7 +339,7 @@ class Long(Case):
                   "venv", program=["/usr/bin/python3"])
         self.call("-m", "pip", "install", "--no-index", "-e", backend.PACKAGE,
                   program=["venv/bin/python"])
-        shutil.rmtree("postbag_backend")
+        Path("postbag_backend").unlink()
         self.call("init", program=["venv/bin/postbag-backend"])
 
     def test_systemd_analyze_accepts_the_unit_file(self):

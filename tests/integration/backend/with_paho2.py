@@ -7,6 +7,7 @@ with that version does the worker decide when to acknowledge a message.
 Unless Python has that version, it is installed into the build folder, by
 micromamba if that is there, and otherwise by pip.
 """
+import compileall
 import fcntl
 import os
 import shutil
@@ -33,7 +34,9 @@ def install(folder):
             [sys.executable, "-m", "pip", "install", "--no-deps", "--target",
              folder, PACKAGE], check=True)
         done.touch()
-    return next(folder.rglob("paho/mqtt/client.py")).parents[2]
+    package = next(folder.rglob("paho/mqtt/client.py")).parents[1]
+    compileall.compile_dir(package, quiet=1)
+    return package.parent
 
 
 if __name__ == "__main__":
