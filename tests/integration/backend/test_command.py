@@ -68,6 +68,7 @@ import sys
 from paho.mqtt import properties
 own = properties.readUTF
 from postbag_backend.cli import main
+from postbag_backend.mqtt import texts  # This replaces readUTF.
 properties.readUTF = own
 sys.exit(main())
 """

@@ -65,8 +65,8 @@ class Properties(rig.Case):
         self.enterContext(contextlib.chdir(self.folder))
         for name, stand_in in (
                 ("psycopg.connect", mock_connect),
-                ("postbag_backend.cli.verbs.Worker.run", mock_work),
-                ("postbag_backend.cli.verbs.Pusher", mock_push)):
+                ("postbag_backend.worker.loop.Worker.run", mock_work),
+                ("postbag_backend.push.pusher.Pusher", mock_push)):
             self.enterContext(mock.patch(name, stand_in))
         self.random = random.Random(rig.SEED)
 
