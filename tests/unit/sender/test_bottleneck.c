@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the log line about a limit that makes the backlog grow. */
+/* Tests the log line about a limit or a full link that makes the backlog grow. */
 #include "long_link.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 #define GROWS "the backlog grows"
 
-enum { FAST = 1000000 };
+enum { FAST = 1000000, SLOW = 4000 }; /* bytes per second */
 
 static void put_steadily(
     struct bench *b, int seconds, int per_s, int bytes, int priority)
@@ -74,7 +74,7 @@ CASE(test_log_is_silent_while_a_backlog_shrinks)
 CASE(test_log_does_not_blame_the_window_for_a_slow_link)
 {
     b->r.out->link.receive_max = 20;
-    (void)wire_up(b, 4000);
+    (void)wire_up(b, SLOW);
     put_steadily(b, 45, 50, 100, 0);
     assert_null(strstr(b->r.log, GROWS));
 }
@@ -84,8 +84,62 @@ CASE(test_log_does_not_blame_the_window_for_the_rate_limit)
     b->r.out->link.receive_max = 20;
     b->r.options.bulk_rate = 30;
     (void)wire_up(b, FAST);
-    put_steadily(b, 45, 50, 100, 0);
+    put_steadily(b, 65, 50, 100, 0);
     assert_null(strstr(b->r.log, GROWS));
+}
+
+CASE(test_log_names_metered_once_if_the_link_is_full)
+{
+    (void)wire_up(b, SLOW);
+    put_steadily(b, 65, 20, 100, 0);
+    assert_non_null(strstr(b->r.log, "the link is full"));
+    assert_non_null(strstr(b->r.log, "postbag setup --metered"));
+    b->r.log[0] = '\0';
+    put_steadily(b, 65, 20, 100, 0);
+    assert_null(strstr(b->r.log, GROWS));
+}
+
+CASE(test_log_names_metered_if_the_brokers_limit_fills_the_link)
+{
+    b->r.out->link.receive_max = 20;
+    (void)wire_up(b, SLOW);
+    put_steadily(b, 65, 20, 100, 0);
+    assert_non_null(strstr(b->r.log, "--metered"));
+}
+
+CASE(test_log_names_metered_if_large_messages_fill_the_link)
+{
+    (void)wire_up(b, SLOW);
+    put_steadily(b, 85, 1, 6000, 0);
+    assert_non_null(strstr(b->r.log, "--metered"));
+}
+
+CASE(test_log_does_not_name_metered_to_a_gateway_with_bundles)
+{
+    b->r.options.bundle_topic = "gw/a/bundle";
+    b->r.options.batch_max = 2;
+    (void)wire_up(b, SLOW);
+    put_steadily(b, 85, 1, 6000, 0);
+    assert_non_null(strstr(b->r.log, "the link is full"));
+    assert_null(strstr(b->r.log, "--metered"));
+}
+
+CASE(test_log_is_silent_while_a_backlog_shrinks_on_a_full_link)
+{
+    (void)wire_up(b, SLOW);
+    wire_put(b, "t", 1000, 100, 0);
+    put_steadily(b, 85, 5, 100, 0);
+    assert_null(strstr(b->r.log, GROWS));
+}
+
+CASE(test_log_does_not_blame_the_link_for_a_gap_in_coverage)
+{
+    b->r.options.ack_timeout_ms = 300000;
+    (void)wire_up(b, FAST);
+    put_steadily(b, 5, 20, 100, 0);
+    wire.free_us = b->w.sim.mono_us + INT64_C(70) * 1000 * 1000;
+    put_steadily(b, 90, 20, 100, 0);
+    assert_null(strstr(b->r.log, "--metered"));
 }
 
 int main(void)
