@@ -30,12 +30,15 @@ static int keeps_ids(const char *identity)
            strcmp(identity, IDENTITY_FORMER) == 0;
 }
 
-/* A table that appeared later would end the run.  So it begins only with all tables, at a
+/* A table that appeared later would end the run, so the first run adds them all.  Later runs
+ * leave that to the start, which checks the freelist and the room.  Each run begins at a
  * schema_version that is fit for runs. */
 static int prepare_table(struct db *db)
 {
     int64_t version = 0;
-    int err = postbag__tables_add(db);
+    int err = postbag__has_column(db, "inbox_run", "epoch")
+                  ? POSTBAG_OK
+                  : postbag__tables_add(db);
 
     if (err == POSTBAG_OK)
         err = SQL_GET(db, "SELECT " POSITION_SCHEMA, SQL_TO(&version));

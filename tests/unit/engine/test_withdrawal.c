@@ -289,17 +289,71 @@ CASE(test_mark_outlasts_a_retained_message_that_overtakes_another)
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
 }
 
-CASE(test_mark_outlasts_the_tables_that_an_upgrade_adds)
+/* Leaves the database as a release would that has runs, but fewer tables. */
+static void mark_in_older_database(struct engine_fixture *d, const char *sql)
 {
     start_and_mark(d);
     stop_relay(d);
     sql_run(d->t.app,
-        "DROP TABLE outbox_detach; UPDATE inbox_run SET schema_version ="
-        " (SELECT schema_version FROM pragma_schema_version)");
+        "DROP TABLE outbox_detach; DROP TABLE outbox_discard;"
+        "DROP TABLE outbox_discarded; DROP TABLE inbox_once;"
+        "DROP TABLE inbox_interruption; DROP TABLE inbox_fetch; %s;"
+        "UPDATE inbox_run SET schema_version ="
+        " (SELECT schema_version FROM pragma_schema_version);"
+        "PRAGMA wal_checkpoint(TRUNCATE)",
+        sql);
+}
+
+/* Runs a relay that cannot grow the file.  Returns the result of a checkpoint after it. */
+static int run_at_quota(struct engine_fixture *d)
+{
+    struct rlimit usual;
+    int64_t bytes = sql_get(d->t.app, "PRAGMA page_count") *
+                    sql_get(d->t.app, "PRAGMA page_size");
+
+    assert_ok(truncate(d->t.path, (off_t)bytes));
+    assert_ok(getrlimit(RLIMIT_FSIZE, &usual));
+    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
+    assert_ok(setrlimit(
+        RLIMIT_FSIZE, &(struct rlimit){(rlim_t)bytes, usual.rlim_max}));
     start(d);
-    assert_int_equal(
-        sql_get(d->t.app, "SELECT count(*) FROM outbox_detach"), 0);
+    stop_relay(d);
+    int checkpointed = sqlite3_wal_checkpoint(d->t.app, "main");
+    assert_ok(setrlimit(RLIMIT_FSIZE, &usual));
+    return checkpointed;
+}
+
+static int64_t has_added_tables(struct engine_fixture *d)
+{
+    return sql_get(d->t.app,
+        "SELECT count(*) FROM sqlite_schema WHERE name = 'outbox_detach'");
+}
+
+CASE(test_mark_outlasts_the_tables_that_an_upgrade_adds)
+{
+    mark_in_older_database(d, "");
+    start(d);
+    assert_true(has_added_tables(d));
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_run_takes_no_unchecked_free_page_for_the_added_tables)
+{
+    mark_in_older_database(d,
+        "CREATE TABLE large AS SELECT zeroblob(17 << 20);"
+        "CREATE TABLE gone AS SELECT zeroblob(50000); DROP TABLE gone");
+    start(d);
+    assert_false(has_added_tables(d));
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_run_needs_no_room_for_the_added_tables)
+{
+    mark_in_older_database(
+        d, "CREATE TABLE large AS SELECT zeroblob(500000); VACUUM");
+    assert_int_equal(run_at_quota(d), SQLITE_OK);
+    assert_false(has_added_tables(d));
+    assert_non_null(strchr(reported, '-'));
 }
 
 CASE(test_mark_outlasts_a_resend)
@@ -698,24 +752,11 @@ CASE(test_relay_that_cannot_store_its_run_reports_only_the_stream)
 /* The free space does not show a quota.  The run's pages would fit into the WAL. */
 CASE(test_relay_stores_no_run_for_which_the_file_cannot_grow)
 {
-    struct rlimit usual;
-
     start_as(d, "a", "cmd/#", 0);
     sql_run(d->t.app, "CREATE TABLE large AS SELECT zeroblob(500000);"
                       "DROP TABLE inbox_run");
     offline(d, "sqlite3 $db VACUUM");
-    int64_t bytes = sql_get(d->t.app, "PRAGMA page_count") *
-                    sql_get(d->t.app, "PRAGMA page_size");
-    assert_ok(truncate(d->t.path, (off_t)bytes));
-    assert_ok(getrlimit(RLIMIT_FSIZE, &usual));
-    assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
-    assert_ok(setrlimit(
-        RLIMIT_FSIZE, &(struct rlimit){(rlim_t)bytes, usual.rlim_max}));
-    start(d);
-    stop_relay(d);
-    int checkpointed = sqlite3_wal_checkpoint(d->t.app, "main");
-    assert_ok(setrlimit(RLIMIT_FSIZE, &usual));
-    assert_int_equal(checkpointed, SQLITE_OK);
+    assert_int_equal(run_at_quota(d), SQLITE_OK);
     assert_int_equal(strlen(reported), 6);
 }
 
