@@ -526,6 +526,21 @@ class Keys(Case):
         self.run_for(1300, poll_s=5)
         self.assertEqual((self.dead(), self.accepted), ([], [0, 10, 20]))
 
+    def test_gradual_repair_after_a_bad_message_makes_no_dead_letter(self):
+        """Once a bad message has died, a broken deployment refuses everything.
+        Its replicas are then repaired one by one."""
+        numbers, requests = range(0, 400, 10), itertools.count()
+        self.store_keyed(numbers)
+        self.judge = lambda each: REFUSED if each != [10] else None
+        while not self.accepted:
+            self.run_for(1)
+        self.run_for(10)
+        self.judge = lambda _: REFUSED if next(requests) % 2 else None
+        self.store([GOOD], lambda _: "good")
+        self.run_for(120, poll_s=1)
+        self.assertEqual(self.dead(), [0])
+        self.assertCountEqual(self.accepted, [*numbers[1:], GOOD])
+
     def test_rate_limit_makes_no_dead_letter_behind_a_bad_message(self):
         numbers = range(0, 100, 10)
         for period_s, failure in (2, BUSY), (1, Failure("HTTP 429", True, 1)):

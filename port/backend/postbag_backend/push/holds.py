@@ -243,8 +243,7 @@ class Holds:
                         and not self._channel.pause_s)
             # It was refused before and after the endpoint accepted another.
             if is_known and self._channel.accepted > hold.refused.get(
-                    entry.number, math.inf):
-                self._give_up(hold, entry, failure)
+                    entry.number, math.inf) and self._settle(hold, entry):
                 self._note_progress(hold)
                 return None
             if is_known and head.failures < QUICK_ATTEMPTS:
@@ -292,6 +291,18 @@ class Holds:
             return wait_s if failure.is_verdict else math.inf
         self._give_up(hold, entry, failure)
         return FIRST_WAIT_S
+
+    def _settle(self, hold: Hold, entry: Entry) -> bool:
+        """Makes the head's remaining quick attempts, since a recovering
+        endpoint refuses some requests. Returns whether the head is gone."""
+        for attempt in range(2, QUICK_ATTEMPTS + 1):
+            if not (failure := self._channel.post([entry], is_retry=True)):
+                break
+            if failure.reason != hold.verdict or self._channel.pause_s:
+                return False
+            if attempt == QUICK_ATTEMPTS:
+                self._give_up(hold, entry, failure)
+        return True
 
     def _give_up(self, hold: Hold, entry: Entry, failure: Failure) -> None:
         self._channel.dead_letter(entry, failure.reason)
