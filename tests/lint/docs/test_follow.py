@@ -2,18 +2,16 @@
 # ctest: Short NAME=docs_follow_short TIMEOUT=900 SKIP_RETURN_CODE=77
 # ctest: OwnServer NAME=docs_follow_ownserver TIMEOUT=900 SKIP_RETURN_CODE=77
 # ctest: Long prove NAME=docs_follow_long TIMEOUT=900 SKIP_RETURN_CODE=77
-# ctest: NewRows prove NAME=docs_follow_newrows TIMEOUT=900 SKIP_RETURN_CODE=77
+# ctest: Mirror prove NAME=docs_follow_mirror TIMEOUT=900 SKIP_RETURN_CODE=77
 """Runs the commands of the guides in docs/guides, each from start to end.
 
 The guides for Python and Node are run by the clients' tests instead, and the
 steps of docs/forwarding.md by the forwarding tests."""
 import contextlib
-import itertools
 import json
 import os
 import re
 import shutil
-import signal
 import sqlite3
 import subprocess
 import sys
@@ -255,9 +253,6 @@ class Long(Guide):
         self.follow("settings", {"-m venv": "-m venv --without-pip",
                                  "pip install": "pip install --no-index"})
 
-    def test_commands_of_the_guide_for_an_unchanged_program_work(self):
-        self.follow("unchanged-program")
-
     def test_old_topic_stays_unchanged_and_passes_unconfirmed_messages(self):
         """No back end runs, so the readings and alarms get no receipts."""
         reader = Reader(self.folder, harness.POSTBAG)
@@ -269,14 +264,14 @@ class Long(Guide):
         put, *_ = use.splitlines()
         reader.commands(start)
         for priority in 0, 1:
-            reader.run("seq 600 | postbag put gateway.db gw/gw1/evt/row"
+            reader.run("seq 600 | postbag put solar.db gw/gw1/evt/row"
                        f" --lines --priority {priority} >/dev/null")
-        reader.until("postbag status gateway.db", "unconfirmed 1000")
+        reader.until("postbag status solar.db", "unconfirmed 1000")
         reader.run(put)
         # The value is retained, and has no user properties and no expiry.
         reader.until("mosquitto_sub -p 18830 -V 5 -t solar/4711 -C 1 -W 1"
                      " -F '<%r|%p|%P|%E>'", '<1|{"watts":2000}||>')
-        reader.until("postbag put gateway.db other/topic -m 1", "not queued")
+        reader.until("postbag put solar.db other/topic -m 1", "not queued")
 
     def test_planned_limit_admits_one_outage_but_not_two(self):
         text = pages.section(pages.read("docs/storage.md"), "## Size the disk")
@@ -302,222 +297,11 @@ class Long(Guide):
         self.follow("monitoring", {"_interval: 15s": "_interval: 1s"})
 
 
-# Runs new_rows.py, and kills it before its Nth SQL statement.  Before each of
-# the earlier statements, it checks that the script holds no lock on the source
-# database, so that the program that owns it could commit without waiting.
-KILLER = """
-import os, runpy, sqlite3, sys
-left, last, connect = int(sys.argv.pop(1)), None, sqlite3.connect
-program = connect(sys.argv[-1], timeout=0)
-
-def before(statement):
-    global left, last
-    left -= statement != last  # triggers repeat their statement
-    last = statement
-    if left == 0:
-        os.kill(os.getpid(), 9)
-    try:
-        program.executescript("BEGIN EXCLUSIVE; ROLLBACK")
-    except sqlite3.OperationalError:
-        os._exit(99)
-
-class Traced(sqlite3.Connection):
-    def __init__(self, *words, **options):
-        super().__init__(*words, **options)
-        self.set_trace_callback(before)
-
-sqlite3.connect = sqlite3.Connection = Traced
-runpy.run_path(sys.argv.pop(1), run_name="__main__")
-"""
-
-
-class NewRows(harness.RelayCase):
-    """Tests new_rows.py, the script of the guide "Unchanged program".  It
-    queues a message for each new row in another program's database, the
-    source database."""
-
-    def setUp(self):
-        super().setUp()
-        self.ini = self.config(self.nowhere())
-        self.source = Path(self.folder, "program #1?.db")
-        self.clock = itertools.count(1)
-        self.start_program()
-
-    def start_program(self):
-        self.program = sqlite3.connect(self.source)
-        self.addCleanup(self.program.close)
-        self.program.executescript(
-            "PRAGMA synchronous = OFF;"
-            "CREATE TABLE IF NOT EXISTS reading(at, sensor, celsius)")
-
-    def add(self, count, sensor="'hall'", celsius="21.5"):
-        with self.program:
-            self.program.executemany(
-                f"INSERT INTO reading VALUES (?, {sensor}, {celsius})",
-                zip(itertools.islice(self.clock, count)))
-
-    def start(self, *wrapper):
-        script = self.enterContext(subprocess.Popen(
-            [sys.executable, "-B", *wrapper,
-             f"{pages.ROOT}/boards/host/examples/new_rows.py", self.ini,
-             self.source], stderr=subprocess.PIPE, text=True,
-            env={"PYTHONPATH": f"{pages.ROOT}/port/python",
-                 "PATH": os.path.dirname(harness.POSTBAG)}))
-        self.addCleanup(script.kill)
-        return script
-
-    def run_script(self, code=0, words=""):
-        script = self.start()
-        _, said = script.communicate(timeout=harness.DEADLINE_S)
-        self.assertEqual(script.returncode, code, said)
-        self.assertIn(words, said)
-
-    def limit_outbox(self, rows):
-        relay = self.relay(self.nowhere(),
-                           more=f"[postbag]\nmax_rows = {rows}\n")
-        harness.wait_for(lambda: [(rows,)] == self.sql(
-            "SELECT value FROM outbox_meta WHERE key = 'max_rows'"), "a limit")
-        relay.close()
-
-    def queued(self, topic, member):
-        return [json.loads(payload)[member] for payload, in self.sql(
-            f"SELECT payload FROM outbox WHERE topic = 'gw/gw/evt/{topic}'"
-            " ORDER BY seq")]
-
-    def assert_each_row_queued_once(self, problems=()):
-        self.assertEqual(self.queued("reading", "at"),
-                         list(range(1, next(self.clock))))
-        self.assertEqual(self.queued("problem", "rowid"), list(problems))
-
-    def test_kill_before_any_statement_neither_skips_nor_repeats_a_row(self):
-        self.add(1)
-        self.run_script()
-        for statement in itertools.count(1):
-            self.add(2)
-            code = self.start("-c", KILLER, str(statement)).wait()
-            if code == 0:
-                break
-            self.assertEqual(code, -signal.SIGKILL)
-            self.run_script()
-        self.assertGreater(statement, 15)
-        self.assert_each_row_queued_once()
-
-    def test_two_concurrent_scripts_queue_each_row_once(self):
-        self.add(450)
-        scripts = [self.start(), self.start()]
-        harness.wait_for(lambda: self.add(1) or None not in [
-            script.poll() for script in scripts], "both scripts end")
-        for script in scripts:
-            self.assertIn(script.returncode, (0, 75))
-        self.run_script()
-        self.assert_each_row_queued_once()
-        self.assertEqual(self.sql("SELECT count(*) FROM queued_reading"),
-                         [(100,)])
-
-    def test_script_does_not_change_the_source_database(self):
-        for mode in "DELETE", "WAL":
-            self.program.execute(f"PRAGMA journal_mode = {mode}")
-            self.add(2)
-            self.program.close()
-            before = self.source.read_bytes()
-            self.run_script()
-            self.assertEqual(self.source.read_bytes(), before)
-            self.start_program()
-        self.add(1)  # This row is only in the WAL.
-        self.run_script()
-        self.assert_each_row_queued_once()
-
-    def test_script_writes_nothing_if_there_are_no_new_rows(self):
-        self.add(1)
-        self.run_script()
-        db = self.enterContext(contextlib.closing(sqlite3.connect(self.db)))
-        before = db.execute("PRAGMA data_version").fetchall()
-        self.run_script()
-        self.assertEqual(db.execute("PRAGMA data_version").fetchall(), before)
-
-    def test_locked_database_is_read_by_the_next_run(self):
-        self.add(1)
-        self.program.execute("BEGIN EXCLUSIVE")
-        self.run_script(75, "locked")
-        self.program.rollback()
-        self.run_script()
-        self.assert_each_row_queued_once()
-
-    def test_script_does_not_read_rows_of_a_crashed_transaction(self):
-        self.add(1)
-        subprocess.run(
-            ["sqlite3", self.source, "PRAGMA cache_size = 1; BEGIN;"
-             " INSERT INTO reading VALUES (0, zeroblob(200000), 0)",
-             ".system kill -9 $PPID"], check=False)
-        self.run_script(1, "readonly")
-        self.start_program()
-        self.run_script()
-        self.assert_each_row_queued_once()
-
-    def test_script_keeps_its_cursor_if_the_source_is_missing_or_damaged(self):
-        self.add(1)
-        self.run_script()
-        kept = self.source.rename(self.path("kept"))
-        self.run_script(1, "unable to open")
-        self.assertFalse(self.source.exists())
-        self.source.touch()
-        self.run_script(1, "no such table")
-        self.source.write_bytes(b"x" * 4096)
-        self.run_script(1, "not a database")
-        kept.rename(self.source)
-        self.run_script()
-        self.assert_each_row_queued_once()
-
-    def test_rows_that_do_not_fit_in_the_outbox_are_queued_later(self):
-        self.limit_outbox(16)
-        self.add(30)
-        self.run_script(75, "outbox is full")
-        self.assertIn(len(self.queued("reading", "at")), range(1, 17))
-        self.limit_outbox(1000)
-        self.run_script()
-        self.assert_each_row_queued_once()
-
-    def test_script_skips_only_rows_that_cannot_become_a_message(self):
-        for sensor in ("x'00ff'", "CAST(x'e4' AS TEXT)", "NULL",
-                       "'ä\"' || char(0)", "zeroblob(70000)"):
-            self.add(1, sensor)
-        self.add(1, celsius="1e999")
-        self.run_script(0, "row 5: skipped")
-        self.add(1)
-        self.run_script()
-        self.assertEqual(
-            self.queued("reading", "sensor"),
-            [{"base64": "AP8="}, {"base64": "5A=="}, None, 'ä"\0', "hall"])
-        self.assertEqual(self.queued("problem", "rowid"), [5, 6])
-
-    def test_deleted_rows_and_reused_rowids_lose_no_new_row(self):
-        self.add(5)
-        self.run_script()
-        for rows, count in (("rowid < 3", 1), ("rowid > 4", 3), ("true", 9),
-                            ("true", 0)):
-            self.program.execute(f"DELETE FROM reading WHERE {rows}")
-            self.add(count)
-            self.run_script()
-        self.add(1)
-        self.run_script()
-        self.assert_each_row_queued_once(problems=[6, 7, 9])
-
-    def test_new_database_is_read_from_its_first_row(self):
-        self.add(3)
-        self.run_script()
-        self.source.unlink()
-        self.start_program()
-        self.add(5)
-        self.run_script(0, "gone or changed")
-        self.assert_each_row_queued_once(problems=[3])
-
-    def test_updated_row_is_queued_again_only_if_it_was_the_last_queued(self):
-        self.add(3)
-        self.run_script()
-        self.program.executescript(
-            "UPDATE reading SET celsius = 0 WHERE rowid IN (1, 3)")
-        self.run_script()
-        self.assertEqual(self.queued("reading", "at"), [1, 2, 3, 3])
+class Mirror(Guide):
+    def test_commands_of_the_guide_for_an_unchanged_program_work(self):
+        self.follow("unchanged-program", {
+            "-m venv": "-m venv --without-pip",
+            "pip install": "pip install --no-index"})
 
 
 if __name__ == "__main__":
