@@ -61,9 +61,9 @@ class Case(rig.Case):
              f"-I{pages.ROOT}/include", DRIVERS / driver, *LINK],
             cwd=self.folder, check=True)
         # tests/lint/tidy cannot check a driver, because it lacks pasted.inc.
-        if shutil.which("clang-tidy-14"):
+        if shutil.which("clang-tidy-22"):
             subprocess.run(
-                ["clang-tidy-14", "--quiet", "--checks=-clang-analyzer-*",
+                ["clang-tidy-22", "--quiet", "--checks=-clang-analyzer-*",
                  DRIVERS / driver, "--", "-I.", f"-I{pages.ROOT}/include"],
                 cwd=self.folder, check=True)
         return os.path.join(self.folder, "program")

@@ -55,7 +55,6 @@ qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
 # Other versions of clang-format disagree, so its test skips without 14.
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
     test+=(clang-format-14)
-    full+=(clang-tidy-14) # for test_pasted.py
 fi
 
 usage() {
