@@ -27,6 +27,18 @@ import mqttwire as wire
 from emulator import SERVER
 
 DIST = Path(__file__).resolve().parents[3] / "port/dist"
+DEFLATED_BUNDLE = b"\xffPB\1\3"
+TLS_LISTENER = """listener 8883
+cafile ../root.pem
+certfile ../chain.pem
+keyfile ../server.key
+require_certificate true
+"""
+TLS_BRIDGE = f"""address {SERVER}:8883
+bridge_cafile ../root.pem
+bridge_certfile ../client.pem
+bridge_keyfile ../client.key
+"""
 
 
 def make_certificates(folder):
@@ -168,17 +180,15 @@ class Server(End):
         self.run_mosquitto(
             link.server,
             "server",
-            f"""max_inflight_messages {receive_max}
-listener 8883
-cafile ../root.pem
-certfile ../chain.pem
-keyfile ../server.key
-require_certificate true
-""",
+            f"max_inflight_messages {receive_max}\n{TLS_LISTENER}",
         )
         self.client = Client(link.server, "gw/#", self._take)
 
     def _take(self, data):
+        if data.startswith(DEFLATED_BUNDLE):
+            reader = wire.Reader(data, len(DEFLATED_BUNDLE))
+            reader.take(reader.varint())  # the ids
+            data = reader.rest()
         if data.startswith(b"\x78"):
             data = zlib.decompress(data)
         for name in re.findall(rb'"n":"(\w+)"', data):
@@ -219,6 +229,14 @@ class BackEnd(End):
 
 def add_remote(ini, file):
     """Adds the options that `postbag setup --remote` writes."""
+    if file == "cellular":
+        ini["postbag"].update(
+            bundle_topic="gw/7/bundle",
+            batch_max="500",
+            window_bytes="256K",
+            receipt_window="8000",
+            bulk_rate="5000",
+        )
     ini.read_dict(
         {
             "postbag": {
@@ -237,10 +255,12 @@ def add_remote(ini, file):
 
 
 class Bridge(End):
-    """A mosquitto bridge with default settings and an unlimited queue."""
+    """A mosquitto bridge with an unlimited queue, and otherwise by default
+    with mosquitto's own settings."""
 
-    def __init__(self, link, speed):
-        self.link, self.speed = link, speed
+    def __init__(self, link, keepalive_s=60, has_tls=True, settings=""):
+        self.link, self.keepalive_s = link, keepalive_s
+        self.has_tls, self.settings = has_tls, settings
 
     def start(self):
         self.run_mosquitto(
@@ -248,16 +268,13 @@ class Bridge(End):
             "device",
             f"""max_queued_messages 0
 connection up
-address {SERVER}:8883
+{TLS_BRIDGE if self.has_tls else f"address {SERVER}:1883"}
 remote_clientid gw-7
-keepalive_interval {60 // self.speed}
-bridge_cafile ../root.pem
-bridge_certfile ../client.pem
-bridge_keyfile ../client.key
+keepalive_interval {self.keepalive_s}
 topic gw/7/data/# out 1
 topic gw/7/res/# out 1
 topic gw/7/cmd/# in 1
-""",
+{self.settings}""",
         )
         self.client = Client(
             self.link.device,
