@@ -14,6 +14,9 @@ PROBE_S = 0.5  # between two alarms, and between two commands
 SETTLING_S = 15
 FIRST_S = 8
 STUCK_S = 400  # This exceeds the longest wait before a question is repeated.
+# After a real outage, a backlog has waited long enough for its batch. With the
+# plain file's receipt_s, the fleet gets online as quickly as with that file.
+METERED_OPTIONS = {"batch_wait_ms": "0", "receipt_s": "1m"}
 
 
 def in_parallel(function, values):
@@ -36,12 +39,13 @@ class Outage:
         self.server = parts.Server(
             stack, folder, broker, args.backend, args.rate / args.workers,
             args.workers > 1 or args.add_worker is not None)
-        options = self.OPTIONS | dict(o.split("=", 1) for o in args.option)
+        options = (self.OPTIONS | (METERED_OPTIONS if args.metered else {})
+                   | dict(o.split("=", 1) for o in args.option))
         old = round(args.old_share * args.relays) if args.old_command else 0
         self.gateways = in_parallel(lambda n: parts.Gateway(
             stack, folder / f"gw{n}",
             args.old_command if n < old else args.command, self.network,
-            options), range(args.relays))
+            options, ["--metered"] * args.metered), range(args.relays))
         self.busy = self.gateways[:args.busy]
         self.readings = len(self.busy) * args.backlog
         self.alarms, self.commands, self.behind = 0, 0, []
@@ -145,6 +149,7 @@ class Outage:
         least_s = self.args.worker_away + self.readings / self.args.rate
         return {
             "sends per reading": sent["data"] / self.readings,
+            "bundles": self.network.bundles,
             "questions per reading": sent["receipts"] / self.readings,
             "MQTT bytes per reading": self.network.bytes / self.readings,
             f"readings in the first {FIRST_S} s":

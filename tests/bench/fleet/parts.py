@@ -19,6 +19,9 @@ import psycopg
 import real_brokers
 import rig
 import services
+from postbag_backend.model import Publish
+from postbag_backend.protocol import wire
+from postbag_backend.protocol.topics import Topics
 
 GUIDE = "docs/guides/production.md"
 TLS_SETTINGS = ("listener", "cafile", "certfile", "keyfile",
@@ -89,13 +92,14 @@ class RabbitMQ(real_brokers.RabbitMQ):
 
 class Network(faultproxy.Proxy):
     """The gateways' way to the broker. `sent` and `received` count their
-    messages by the topic's level after the gateway's name."""
+    messages by the topic's level after the gateway's name. A batch or a bundle
+    counts as its readings."""
 
     def __init__(self, broker, round_trip_ms):
         self.broker = broker
         self.sent, self.received = collections.Counter(), collections.Counter()
         self.readings = collections.Counter()  # sent, by gateway
-        self.bytes = 0
+        self.bytes = self.bundles = 0
         super().__init__(broker.port,
                          faultproxy.Faults(delay_ms=round_trip_ms / 2))
 
@@ -108,9 +112,15 @@ class Network(faultproxy.Proxy):
     def _count(self, counter, first, body):
         self.bytes += 1 + len(mqttwire.varint(len(body))) + len(body)
         if first >> 4 == mqttwire.PUBLISH:
-            _, gateway, kind, *_ = mqttwire.Reader(body).text().split("/")
-            counter[kind] += 1
-            self.readings[gateway] += kind == "data"
+            topic, _, _, payload = mqttwire.Reader(body).publish(first)
+            _, gateway, kind, *_ = topic.split("/")
+            count = 1
+            if kind in ("data", "bundle") and len(payload) != READING_BYTES:
+                self.bundles += kind == "bundle"
+                kind, count = "data", len(
+                    wire.decode(Topics(), Publish(topic, payload, {})))
+            counter[kind] += count
+            self.readings[gateway] += count * (kind == "data")
 
     def fail(self):
         self.to_port = rig.refusing_port()
@@ -121,20 +131,20 @@ class Network(faultproxy.Proxy):
         self.sent.clear()
         self.readings.clear()
         self.received.clear()
-        self.bytes = 0
+        self.bytes = self.bundles = 0
         self.to_port = self.broker.port
 
 
 class Gateway:
     """A relay with the file from `setup --remote`. It echoes commands."""
 
-    def __init__(self, stack, folder, command, network, options):
+    def __init__(self, stack, folder, command, network, options, flags):
         folder.mkdir()
         self.stack, self.folder, self.command = stack, folder, command
         self.name = folder.name
         self.ini, self.db = folder / "gateway.ini", folder / "gateway.db"
         self.call("setup", network.uri("mqtt"), "--offline", "--remote",
-                  "--name", self.name, "--db", self.db,
+                  "--name", self.name, "--db", self.db, *flags,
                   *network.broker.login(self.name))
         options = {"run_dir": folder, **options}
         text = "".join(line for line in self.ini.read_text().splitlines(True)
