@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 """Measure the CPU time and memory of the example mirror.py on 100,000 and a
 million invented rows of four columns. A figure is one run, which includes the
-start of Python. The backfill runs without its limit, since no relay sends.
+start of Python. The backlog has no limit, since no relay sends.
 
 Exit code 1: with ten times the rows, a sweep takes over 12 times the CPU time,
 a look over twice, or either over 1.2 times the memory.
@@ -10,6 +10,7 @@ a look over twice, or either over 1.2 times the memory.
 import argparse
 import contextlib
 import os
+import re
 import sqlite3
 import subprocess
 import sys
@@ -29,9 +30,10 @@ MOST_GROWTH = {"look": 2, "sweep": 12, "sweep with a deletion": 12}
 MOST_MEMORY_GROWTH = 1.2
 
 
-def run(*words):
+def run(*flags):
     """Returns the CPU seconds and the peak memory in MiB."""
-    script = subprocess.Popen([sys.executable, "-B", *words])
+    script = subprocess.Popen([sys.executable, "-Bc", UNLIMITED, "gw.ini",
+                               "program.db", "reading", *flags])
     _, script.returncode, usage = os.wait4(script.pid, 0)
     if script.returncode != 0:
         sys.exit("mirror.py has failed")
@@ -42,11 +44,12 @@ def measure(rows):
     subprocess.run(["postbag", "setup", rig.nowhere(), "--offline", "--remote",
                     "--name=gw1", "--db=gw.db", "--config=gw.ini"],
                    check=True, capture_output=True)
+    ini = Path("gw.ini")
+    ini.write_text(re.sub(r"(?m)^max_bytes = .*", "max_bytes = unlimited",
+                          ini.read_text()))
     relay = rig.Process(".", "relay", ["postbag", "relay", "--config=gw.ini"])
     relay.wait_err("next try")  # It has turned receipts on.
     relay.end()
-    words = "gw.ini", "program.db", "reading"
-    script = EXAMPLES / "mirror.py", *words
     with contextlib.closing(
             sqlite3.connect("program.db", isolation_level=None)) as program:
         program.execute("CREATE TABLE reading(id INTEGER PRIMARY KEY, at,"
@@ -55,10 +58,9 @@ def measure(rows):
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n"
             " LIMIT ?) INSERT INTO reading SELECT i, 1700000000 + i,"
             " 'room ' || (i % 7), i % 400 / 10.0 FROM n", [rows])
-        found = {"backfill": run("-c", UNLIMITED, *words),
-                 "look": run(*script), "sweep": run(*script, "--sweep=0")}
+        found = {"backfill": run(), "look": run(), "sweep": run("--sweep=0")}
         program.execute("DELETE FROM reading WHERE id = 1")
-        found["sweep with a deletion"] = run(*script, "--sweep=0")
+        found["sweep with a deletion"] = run("--sweep=0")
     return found
 
 

@@ -134,6 +134,23 @@ class Values(Case):
             self.assertEqual(self.in_copy(table, omitted=["_rowid_"]),
                              self.in_source(table))
 
+    def test_order_of_arrival_is_irrelevant(self):
+        self.create(rows=3)
+        for change in ("UPDATE t SET v = 1", "DELETE FROM t WHERE id < 3",
+                       "REPLACE INTO t VALUES (1, 2), (2, 2), (3, 2)",
+                       "DELETE FROM t WHERE id = 1"):
+            self.program.execute(change)
+            self.script("t")
+        messages = self.take()
+        for order in itertools.permutations(messages):
+            self.server.execute("BEGIN")
+            deliver(mirror_handler.handle, self.server, *order)
+            self.assertEqual(self.in_copy("t"), self.in_source("t"))
+            self.assertEqual(self.in_copy("t", deleted=True),
+                             ["[('id', 1), ('v', 2)]"])
+            self.assertEqual(self.status()["t"], WELL)
+            self.server.execute("ROLLBACK")
+
     def test_look_that_finds_nothing_writes_nothing(self):
         self.create(rows=600)
         self.create("small", rows=2)
