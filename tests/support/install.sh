@@ -48,7 +48,7 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server ejabberd
     prometheus-node-exporter lintian debootstrap systemd-container
     nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev
     btrfs-progs chromium chromium-driver python3-selenium qemu-system-mips
-    podman runc iptables python3-coverage)
+    podman runc iptables python3-coverage vnstat)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt faketime)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
@@ -163,7 +163,7 @@ if [ "$had_erlang" = no ] && is_installed erlang-base; then
 fi
 for package in "${available[@]}"; do
     case $package in
-    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd | ejabberd | rabbitmq-server | prometheus*)
+    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd | ejabberd | rabbitmq-server | vnstat | prometheus*)
         disable "$package"
         ;;
     esac
