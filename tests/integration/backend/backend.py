@@ -63,11 +63,18 @@ def connected(database):
         yield db
 
 
+def execute(database, *statements):
+    """Costs much less than a call of psql."""
+    url = postgresql().url(database)
+    import psycopg
+    with psycopg.connect(url, autocommit=True) as db:
+        for statement in statements:
+            db.execute(statement)
+
+
 def copy_database(source, target):
-    postgresql().sql("SET client_min_messages = warning;"
-                     f" DROP DATABASE IF EXISTS {target} (FORCE);"
-                     f" CREATE DATABASE {target} TEMPLATE {source}",
-                     "template1")
+    execute("template1", f"DROP DATABASE IF EXISTS {target} (FORCE)",
+            f"CREATE DATABASE {target} TEMPLATE {source}")
 
 
 @functools.cache
@@ -91,6 +98,5 @@ def postgresql_with_tables(database="postgres"):
 
 
 def empty_postgresql():
-    postgresql().sql("SET client_min_messages = warning;"
-                     "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+    execute("postgres", "DROP SCHEMA public CASCADE", "CREATE SCHEMA public")
     return postgresql()
