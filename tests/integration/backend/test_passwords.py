@@ -68,6 +68,10 @@ class Properties(rig.Case):
                 ("postbag_backend.worker.loop.Worker.run", mock_work),
                 ("postbag_backend.push.pusher.Pusher", mock_push)):
             self.enterContext(mock.patch(name, stand_in))
+        # Nothing connects, so the hundreds of calls need not load the system's
+        # CAs. Nor need argparse search for translations.
+        self.enterContext(mock.patch.dict(os.environ, SSL_CERT_FILE=os.devnull,
+                                          LANGUAGE="C"))
         self.random = random.Random(rig.SEED)
 
     def passwords(self, count):

@@ -48,6 +48,11 @@ class Case(unittest.TestCase):
         logging.disable(logging.WARNING)
         self.addCleanup(logging.disable, logging.NOTSET)
         schema.create(self.db)
+        # With the time in its text, SQLite would compile each statement anew.
+        self.step_ms = 0
+        self.db._db.create_function("step_ms", 0, lambda: self.step_ms,
+                                    deterministic=True)
+        sqlite.MACROS["now"] = "step_ms()"
         lease.turn_on(self.db)
         self.sender = sender.Sender(self, 1)
         self.accepted, self.calls, self.ids = [], [], {}
@@ -88,7 +93,7 @@ class Case(unittest.TestCase):
         end = self.now + seconds
         with mock.patch.object(sender, "POLL_S", poll_s):
             while self.now < end:
-                sqlite.MACROS["now"] = str(int(self.now * 1000))
+                self.step_ms = int(self.now * 1000)
                 self.sender.step()
 
     def refuse(self, bad, failure=REFUSED):
@@ -669,7 +674,7 @@ class Queue(Case):
 
     def test_backlog_is_counted_beyond_the_rows_that_are_read(self):
         self.store(range(30))
-        sqlite.MACROS["now"] = "7000"
+        self.step_ms = 7000
         with mock.patch.object(queue, "COUNTED", 10):
             self.assertEqual(queue.backlog(self.db), (30, 7))
 
