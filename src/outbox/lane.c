@@ -42,7 +42,10 @@ int postbag__lane_is_full(const struct lane *l)
 
 struct entry *postbag__lane_at(struct lane *l, uint32_t i)
 {
-    return &l->ring[(l->head + i) % l->size];
+    uint32_t at = l->head + i;
+
+    /* Many ARM CPUs have no instruction for a division. */
+    return &l->ring[at < l->size ? at : at - l->size];
 }
 
 struct entry *postbag__lane_push(
@@ -84,26 +87,31 @@ int postbag__lane_has_follower(struct lane *l, const struct entry *e)
     return 0;
 }
 
-struct entry *postbag__lane_find(struct lane *l, int64_t seq)
+uint32_t postbag__lane_seek(struct lane *l, int64_t seq)
 {
     uint32_t low = 0;
     uint32_t high = l->count;
 
     /* Try the oldest entry first, because PUBACKs usually arrive in order. */
-    if (high > 0 && postbag__lane_at(l, 0)->seq == seq)
-        return postbag__lane_at(l, 0);
+    if (high == 0 || postbag__lane_at(l, 0)->seq >= seq)
+        return 0;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        struct entry *e = postbag__lane_at(l, middle);
 
-        if (e->seq == seq)
-            return e;
-        if (e->seq < seq)
+        if (postbag__lane_at(l, middle)->seq < seq)
             low = middle + 1;
         else
             high = middle;
     }
-    return NULL;
+    return low;
+}
+
+struct entry *postbag__lane_find(struct lane *l, int64_t seq)
+{
+    uint32_t i = postbag__lane_seek(l, seq);
+    struct entry *e = i < l->count ? postbag__lane_at(l, i) : NULL;
+
+    return e != NULL && e->seq == seq ? e : NULL;
 }
 
 struct entry *postbag__lane_overtaken(struct lane *l)
@@ -224,9 +232,13 @@ void postbag__lane_reconsider(struct lane *l)
 
 void postbag__lane_release(struct lane *l)
 {
-    for (uint32_t i = 0; i < l->count; i++)
-        if (postbag__lane_at(l, i)->state == ENTRY_FLYING)
-            postbag__lane_at(l, i)->state = ENTRY_READY;
+    for (uint32_t i = 0; i < l->count; i++) {
+        struct entry *e = postbag__lane_at(l, i);
+
+        if (e->state == ENTRY_FLYING)
+            e->state = ENTRY_READY;
+        e->must_repeat = 0;
+    }
     postbag__lane_reconsider(l);
 }
 

@@ -53,8 +53,11 @@ struct entry {
     int64_t seq;
     uint32_t bytes; /* the size of topic and payload */
     uint32_t key;   /* a hash of the row's key; 0 only if it has no key */
-    unsigned state : 4;
+    unsigned state : 3;
     unsigned is_chained : 1; /* as in struct row, once the row is being sent */
+    /* Set while the row is in flight behind a refused bundle of its key.  The back end
+     * will ignore it, so its PUBACK does not settle it. */
+    unsigned must_repeat : 1;
     /* Set if the row is to be dropped as soon as all older rows are settled. */
     unsigned awaits_drop : 1;
     /* Set if the broker refused this very row, and not only other rows of its
@@ -138,6 +141,8 @@ struct entry *postbag__lane_at(struct lane *l, uint32_t i);
 int postbag__lane_has_older(struct lane *l, uint32_t i);
 /* Does a later, unsettled entry have the same key as e? */
 int postbag__lane_has_follower(struct lane *l, const struct entry *e);
+/* Returns the index of the first entry whose seq is at least `seq`, or l->count. */
+uint32_t postbag__lane_seek(struct lane *l, int64_t seq);
 /* Returns the entry of the row `seq`, or NULL if the row is not in the ring. */
 struct entry *postbag__lane_find(struct lane *l, int64_t seq);
 /* Returns the oldest unsettled entry if it was overtaken, which means that a newer

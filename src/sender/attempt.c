@@ -76,12 +76,14 @@ static int coalesce(struct sender *s, int lane, struct entry *e)
 }
 
 /* Returns 1 if the row must wait for an older row with the same key.  The check is
- * needed only with key_order = pipelined.  In strict order, dispatch.c has already
+ * needed only with pipelining.  In strict order, dispatch.c has already
  * made it. */
 static int waits_for_key(struct sender *s, int lane, const struct entry *e)
 {
-    return s->ctx.is_pipelined &&
-           !postbag__key_may_follow(&s->cursor.lanes[lane], e, 1);
+    enum key_order order = postbag__batch_key_order(&s->batch, lane);
+
+    return order != KEY_STRICT &&
+           !postbag__key_may_follow(&s->cursor.lanes[lane], e, order);
 }
 
 /* ---- a row of the log that cannot be sent ---- */
@@ -122,10 +124,17 @@ static int drop_if_damaged(struct sender *s, int lane, struct entry *e)
 static int send_log_row(
     struct sender *s, const struct turn *t, struct entry *e, struct row *row)
 {
+    /* A row that could not be bundled takes its own topic, and so follows no bundle. */
+    if (row->is_bundled) {
+        row->is_bundled = 0;
+        postbag__key_note_topic(e, row);
+        if (waits_for_key(s, t->lane, e))
+            return ATTEMPT_SKIPPED;
+    }
     int err = postbag__cursor_sync(&s->cursor, t->lane, e->seq);
 
-    assert(postbag__key_may_follow(
-        &s->cursor.lanes[t->lane], e, s->ctx.is_pipelined));
+    assert(postbag__key_may_follow(&s->cursor.lanes[t->lane], e,
+        postbag__batch_key_order(&s->batch, t->lane)));
     assert(e->seq <= s->cursor.lanes[t->lane].sent_hi);
     assert(!postbag__marks_are_unsaved(&s->cursor.marks));
     row->retain = row->retain && !e->is_outdated;
@@ -186,8 +195,7 @@ static int fetch_and_send(
         return drop(s, t->lane, e, OUTCOME_DISCARDED);
     if (postbag__expiry_left_ms(&s->expiry, &row, t->now_us) == 0)
         return drop(s, t->lane, e, OUTCOME_EXPIRED);
-    if (s->ctx.is_pipelined)
-        postbag__key_note_topic(e, &row);
+    postbag__batch_classify(&s->batch, e, &row);
     if (waits_for_key(s, t->lane, e) ||
         postbag__retain_must_wait(&s->flow.window, &row))
         return ATTEMPT_SKIPPED;

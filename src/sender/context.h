@@ -68,6 +68,12 @@ static inline int sender_uses_receipts(const struct sender_context *ctx)
     return ctx->config->receipt_topic[0] != '\0';
 }
 
+/* Only rows that need a receipt are bundled, so bundles need receipts. */
+static inline int sender_uses_bundles(const struct sender_context *ctx)
+{
+    return ctx->config->bundle_topic[0] != '\0' && sender_uses_receipts(ctx);
+}
+
 /* Returns 1 if the back end will be asked for a receipt for this row. */
 static inline int sender_needs_receipt(
     const struct sender_context *ctx, const struct row *row)

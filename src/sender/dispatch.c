@@ -11,6 +11,7 @@
 #include "outbox/row.h"
 #include "sender/attempt.h"
 #include "sender/bottleneck.h"
+#include "sender/key_order.h"
 
 enum { KEY_BUCKETS = 1024 };
 
@@ -47,6 +48,11 @@ struct round {
 };
 
 /* ---- key order ---- */
+
+static int is_pipelined(const struct sender *s, int lane)
+{
+    return postbag__batch_key_order(&s->batch, lane) != KEY_STRICT;
+}
 
 static uint32_t bucket_of(uint32_t key)
 {
@@ -109,13 +115,14 @@ static struct entry *find_next(struct sender *s, struct round *r, int lane)
 {
     struct lane *l = &s->cursor.lanes[lane];
     struct pass *p = &r->passes[lane];
+    int has_pipeline = is_pipelined(s, lane);
 
     while (p->at < l->count) {
         uint32_t k = p->at++;
         struct entry *e = postbag__lane_at(l, k);
         /* With pipelining, a row in flight does not block its key here.
          * attempt.c checks whether later rows of the key may follow it. */
-        int is_in_pipeline = e->state == ENTRY_FLYING && s->ctx.is_pipelined;
+        int is_in_pipeline = e->state == ENTRY_FLYING && has_pipeline;
 
         if (e->state == ENTRY_SETTLED || is_in_pipeline ||
             waits_for_key(p, l, k))
@@ -202,7 +209,7 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
         add_to(p->stuck, key);
     /* With pipelining, later rows of the key may now be tried.  attempt.c checks
      * their order. */
-    if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
+    if (result == ATTEMPT_SENT && is_pipelined(s, t->lane))
         remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
         /* The row is settled, so the later rows of its key need not wait any more.

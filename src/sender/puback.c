@@ -42,7 +42,7 @@ static void note_result(struct sender *s, struct slot *slot,
 {
     slot->is_answered = 1;
     /* For a batch, postbag__batch_note_result logs each row. */
-    if (slot->more == 0)
+    if (!slot_is_batch(slot))
         postbag__delivery_log_attempt(&s->log, slot, result, now_us);
     postbag__batch_note_result(&s->batch, slot, result, now_us);
     postbag__retry_note_result(&s->retry, slot, result, now_us);
@@ -86,8 +86,8 @@ int postbag__puback_apply(
         return POSTBAG_OK;
     if (!slot->is_answered)
         note_result(s, slot, result, now_us);
-    err = slot->more == 0 ? apply(s, slot, result)
-                          : postbag__batch_deliver(&s->batch, slot);
+    err = slot_is_batch(slot) ? postbag__batch_deliver(&s->batch, slot)
+                              : apply(s, slot, result);
     if (!postbag__puback_is_retryable(err))
         postbag__flow_release(&s->flow, result->token);
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)

@@ -27,7 +27,7 @@
  *   retry/pass.c, whose result does not settle the row.
  * - No transaction is open while the transport is called.
  * - All rows of a lane up to its cursor are settled.
- * - A key has at most one packet in flight, unless it is pipelined (key_order.h).
+ * - A key has at most one packet in flight, unless key_order.h allows more.
  * - A message is not sent while an older message of its key is held.
  */
 #ifndef POSTBAG_SRC_SENDER_H

@@ -2,15 +2,17 @@
 /*
  * With the option batch_max, several waiting rows of one lane and topic are sent in
  * one PUBLISH, a *batch*.  A batch takes one slot of the send window, and exists
- * only in RAM.
+ * only in RAM.  With the option bundle_topic, a batch of bulk can be a *bundle*, which
+ * has any topics, and may have only one row.
  *
  * If the broker accepts a batch, all its rows are delivered.  After any other
  * result, the rows are sent again in smaller batches, and finally alone.  So only a
  * message that was sent alone can be held as refused, use up an attempt, or become
  * a suspect.
  *
- *   batch.c  gathers the rows, sends them, and applies the result to each
- *   wait.c   holds new bulk rows back for a fuller batch (option batch_wait_ms)
+ *   batch.c     gathers the rows, sends them, and applies the result to each
+ *   bundling.c  decides whether bundles may be sent
+ *   wait.c      holds new bulk rows back for a fuller batch (option batch_wait_ms)
  *
  * The bytes of a batch are encoded by envelope/pack.c.
  */
@@ -22,12 +24,14 @@
 #include "outbox/detach_store.h"
 #include "outbox/lane.h"
 #include "outbox/row.h"
+#include "sender/batch/bundling.h"
 #include "sender/context.h"
 #include "sender/cursor.h"
 #include "sender/delivery_log.h"
 #include "sender/expiry/expiry.h"
 #include "sender/flow.h"
 #include "sender/held_queue.h"
+#include "sender/key_order.h"
 #include "sender/receipts/receipts.h"
 #include "sender/transmit.h"
 #include "sender/window.h"
@@ -49,8 +53,8 @@ struct batch {
     uint32_t room;       /* how many bytes of rows the next batch may hold */
     /* The compression ratio of the last bulk batch, as bytes of rows per KiB of
      * packet.  It is used to estimate how many bytes of rows fit into the next
-     * one. */
-    uint32_t bytes_per_kib;
+     * one.  The second element is for bundles. */
+    uint32_t bytes_per_kib[2];
 
     /* The next four fields adapt the size of batches, because a broker may
      * refuse large packets without announcing its limit. */
@@ -63,6 +67,8 @@ struct batch {
      * doubles each time max_bytes returns to its full value.  So if large batches
      * keep failing, they are tried less and less often. */
     uint32_t backoff;
+
+    struct bundling bundling;
 
     struct {
         int64_t released; /* bulk rows up to this seq may be sent */
@@ -83,6 +89,14 @@ struct batch {
     } wait;
 };
 
+/* ---- called for each message ---- */
+
+/* Sets row->is_bundled, and notes the row's topic in `e` (key_order.h). */
+void postbag__batch_classify(
+    const struct batch *b, struct entry *e, struct row *row);
+/* Returns how many packets of a key the lane may have in flight in this step. */
+enum key_order postbag__batch_key_order(const struct batch *b, int lane);
+
 /* ---- called for each message; these do nothing if batches are off ---- */
 
 /* Does this bulk row wait for a fuller batch? */
@@ -91,8 +105,8 @@ int postbag__batch_holds_back(const struct batch *b, int64_t seq);
  * sent.  For a bulk row, that is the estimated size of its batch. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e);
-/* Sends the row in a batch, if other rows can join it.  Call it only for a row that
- * may be sent now.  Returns:
+/* Sends the row in a batch, if it is bundled or other rows can join it.  Call it only
+ * for a row that may be sent now.  Returns:
  * - ATTEMPT_PROCEED if no batch was formed.  The caller must send the row alone.
  * - Another attempt_result, such as ATTEMPT_SENT, if the caller must not send it.
  * - An error, as postbag__transmit_row does, but never EINVAL. */
@@ -116,9 +130,9 @@ POSTBAG_CHECK int postbag__batch_check_options(
 POSTBAG_CHECK int postbag__batch_open(struct batch *b);
 void postbag__batch_close(struct batch *b);
 
-/* Call this in each step, before sending.  It checks whether the waiting rows are
- * due, and if so ends the wait for a fuller batch.  An error during the check ends
- * the wait too. */
+/* Call this in each step, before sending.  It decides whether bundles may be sent.  It
+ * also checks whether the waiting rows are due, and if so ends the wait for a fuller
+ * batch.  An error during the check ends the wait too. */
 void postbag__batch_step(struct batch *b, int64_t now_us);
 /* Ends the wait for a fuller batch, for all rows that are in the log now. */
 void postbag__batch_end_wait(struct batch *b);

@@ -166,6 +166,7 @@ static int must_end(struct batch *b, int64_t now_us)
 
 void postbag__batch_step(struct batch *b, int64_t now_us)
 {
+    postbag__bundling_step(&b->bundling, now_us);
     if (b->ctx->config->batch_wait_ms != 0 && must_end(b, now_us))
         postbag__batch_end_wait(b);
 }

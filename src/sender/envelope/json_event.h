@@ -17,6 +17,9 @@
 #define HEADER_AS_TEXT \
     "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
 
+/* The attribute `type` of a row that has none. */
+#define DEFAULT_TYPE "postbag.message"
+
 enum { AFTER_SIZE = 64 };
 
 /* The event attributes that Postbag sets.  A NULL attribute is omitted. */

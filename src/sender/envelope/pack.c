@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Builds a batch in the wire format (docs/wire-format.md).  A batch is either a
- * JSON array of events, or a series of raw payloads with their lengths.  If
+/* Builds a batch in the wire format (docs/wire-format.md).  A batch is a JSON array
+ * of events, a series of raw payloads with their lengths, or a bundle.  If
  * compression is on, the batch is compressed when that makes it smaller. */
 #include "sender/envelope/envelope.h"
 
@@ -18,7 +18,9 @@ enum {
     /* A raw batch starts with the magic bytes, and one byte that says whether it
      * is deflated. */
     HEADER_SIZE = 4,
-    LENGTH_SIZE = 4
+    LENGTH_SIZE = 4,
+    /* A larger row gains little from a bundle, and would delay the others. */
+    BUNDLED_MAX = 16 * 1024
 };
 
 static const char raw_header[HEADER_SIZE] = {'\xff', 'P', 'B', 0};
@@ -42,6 +44,37 @@ static int may_batch(const struct envelope *e, const struct row *row)
     return has_batches(e, row->topic);
 }
 
+static int is_below(const char *topic, const char *parent, size_t len)
+{
+    return strncmp(topic, parent, len) == 0 && topic[len] == '/';
+}
+
+/* The back end refuses a whole bundle for one topic that is foreign or has a meaning in
+ * the protocol. */
+static int is_data_topic(const struct postbag_config *c, const char *topic)
+{
+    size_t len = (size_t)(strrchr(c->bundle_topic, '/') - c->bundle_topic);
+
+    return is_below(topic, c->bundle_topic, len) &&
+           !postbag__filters_match(
+               "health,receipts/#,cmd/#,postbag/do/#", topic + len + 1) &&
+           strcmp(topic, c->health_topic) != 0 &&
+           !is_below(topic, c->receipt_topic, strlen(c->receipt_topic));
+}
+
+int postbag__envelope_may_bundle(
+    const struct envelope *e, const struct row *row)
+{
+    const struct sender_context *ctx = e->pack.ctx;
+
+    return row->priority == 0 && !row->retain &&
+           postbag__row_bytes(row) <= BUNDLED_MAX &&
+           is_data_topic(ctx->config, row->topic) &&
+           (row->headers == NULL ||
+               strstr(row->headers, "causationid") == NULL) &&
+           may_batch(e, row) && sender_needs_receipt(ctx, row);
+}
+
 static void begin(struct pack *p, const struct postbag_frame *first)
 {
     struct postbag_property *property = p->properties;
@@ -52,7 +85,7 @@ static void begin(struct pack *p, const struct postbag_frame *first)
     p->frame = (struct postbag_frame){.topic = first->topic,
         .content_type = "application/cloudevents-batch+json",
         .properties = property};
-    if (p->is_raw) {
+    if (p->encoding == PACK_RAW) {
         postbag__arena_append(&p->body, raw_header, HEADER_SIZE);
         p->frame.content_type = "application/vnd.postbag.batch";
         *property =
@@ -66,21 +99,26 @@ static void begin(struct pack *p, const struct postbag_frame *first)
     }
 }
 
+static void count_message(struct pack *p, const struct postbag_frame *f)
+{
+    if (f->expiry_s > p->frame.expiry_s)
+        p->frame.expiry_s = f->expiry_s;
+    p->count++;
+}
+
 static void append(struct pack *p, const struct postbag_frame *f)
 {
     size_t len = f->payload_len;
     const uint8_t length[LENGTH_SIZE] = {(uint8_t)(len >> 24),
         (uint8_t)(len >> 16), (uint8_t)(len >> 8), (uint8_t)len};
 
-    if (p->is_raw)
+    if (p->encoding == PACK_RAW)
         postbag__arena_append(&p->body, length, LENGTH_SIZE);
     else
         postbag__arena_append(&p->body, p->count == 0 ? "[" : ",", 1);
     if (len != 0)
         postbag__arena_append(&p->body, f->payload, len);
-    if (f->expiry_s > p->frame.expiry_s)
-        p->frame.expiry_s = f->expiry_s;
-    p->count++;
+    count_message(p, f);
 }
 
 static int is_same_text(const char *a, const char *b)
@@ -100,8 +138,9 @@ static int shares_properties(
     if (f->expiry_s < p->first_expiry_s ||
         f->expiry_s - p->first_expiry_s > p->first_expiry_s / 8)
         return 0;
-    return !p->is_raw || (f->property_count == 0 &&
-                             is_same_text(f->content_type, p->content_type));
+    return p->encoding != PACK_RAW ||
+           (f->property_count == 0 &&
+               is_same_text(f->content_type, p->content_type));
 }
 
 static int is_within(size_t size, uint32_t limit)
@@ -109,22 +148,77 @@ static int is_within(size_t size, uint32_t limit)
     return limit == 0 || size <= limit;
 }
 
-/* Does message `f` still fit into the batch?  This checks the uncompressed size,
+/* Does the batch still fit with `more` bytes?  This checks the uncompressed size,
  * because the compressed size is not known yet. */
-static int fits(const struct pack *p, const struct postbag_frame *f)
+static int fits(const struct pack *p, size_t more)
 {
-    size_t size = postbag__frame_size(&p->frame) + p->body.used + LENGTH_SIZE +
-                  f->payload_len;
+    size_t size = postbag__frame_size(&p->frame) + p->body.used + more;
 
     return size <= UNPACKED_MAX &&
            is_within(size, p->ctx->link->info.max_packet) &&
            is_within(size, p->ctx->profile->max_packet);
 }
 
+static int add_to_batch(struct pack *p, const struct postbag_frame *f)
+{
+    if (p->count == 0)
+        begin(p, f);
+    if (strcmp(f->topic, p->frame.topic) != 0 || !shares_properties(p, f) ||
+        !fits(p, LENGTH_SIZE + f->payload_len))
+        return 0;
+    append(p, f);
+    return 1;
+}
+
+static void begin_bundle(struct envelope *e, int64_t seq, uint32_t expiry_s)
+{
+    struct pack *p = &e->pack;
+
+    p->encoding = PACK_BUNDLE;
+    p->first_seq = seq;
+    p->first_expiry_s = expiry_s;
+    p->attribute_bytes = 0;
+    p->frame = (struct postbag_frame){
+        .topic = p->ctx->config->bundle_topic, .content_type = "bundle"};
+    postbag__bundle_begin(&p->bundle, &p->body,
+        postbag__envelope_source(e, seq),
+        &e->streams->list[postbag__streams_find(e->streams, seq)]);
+}
+
+static int has_same_origin(const struct envelope *e, int64_t seq, int64_t other)
+{
+    return postbag__envelope_source(e, seq) ==
+               postbag__envelope_source(e, other) &&
+           postbag__streams_find(e->streams, seq) ==
+               postbag__streams_find(e->streams, other);
+}
+
+static int add_to_bundle(
+    struct envelope *e, const struct row *row, const struct postbag_frame *f)
+{
+    struct pack *p = &e->pack;
+    /* A row takes less room in a bundle than as a packet. */
+    size_t size = postbag__frame_size(f);
+
+    if (p->count == 0)
+        begin_bundle(e, row->seq, f->expiry_s);
+    p->attribute_bytes += size - f->payload_len;
+    /* window_bytes does not count headers, so it is applied here to bound the memory. */
+    if (!has_same_origin(e, row->seq, p->first_seq) ||
+        !shares_properties(p, f) || p->attribute_bytes > UNPACKED_MAX ||
+        !fits(p, p->bundle.ids.used + size) ||
+        (p->count > 0 &&
+            p->body.used + size >= p->ctx->config->window_bytes / 2))
+        return 0;
+    postbag__bundle_add(&p->bundle, row, f, e->put_ms);
+    count_message(p, f);
+    return 1;
+}
+
 void postbag__envelope_pack_begin(struct envelope *e)
 {
     e->pack.count = 0;
-    e->pack.is_raw = e->kind == ENVELOPE_RAW;
+    e->pack.encoding = e->kind == ENVELOPE_RAW ? PACK_RAW : PACK_JSON;
 }
 
 int postbag__envelope_pack_add(
@@ -133,60 +227,104 @@ int postbag__envelope_pack_add(
     struct pack *p = &e->pack;
     /* Each event in a JSON batch must be one JSON object that includes the
      * attributes.  Only the encoding for MQTT 3.1.1 (version 4) has that form.  So
-     * a JSON batch uses that encoding even on an MQTT 5 connection. */
-    unsigned version = p->is_raw ? p->ctx->link->info.mqtt_version : 4;
+     * a JSON batch uses that encoding even on an MQTT 5 connection.  A bundle always
+     * has the attributes of MQTT 5. */
+    unsigned version = row->is_bundled ? 5
+                       : p->encoding == PACK_RAW
+                           ? p->ctx->link->info.mqtt_version
+                           : 4;
     struct postbag_frame f;
 
-    if (row->payload_len > UNPACKED_MAX || !may_batch(e, row) ||
+    if ((p->count > 0 && row->is_bundled != (p->encoding == PACK_BUNDLE)) ||
+        row->payload_len > UNPACKED_MAX || !may_batch(e, row) ||
         postbag__envelope_build(e, row, version, now, &f) != POSTBAG_OK)
         return 0;
-    if (p->count == 0)
-        begin(p, &f);
-    if (strcmp(f.topic, p->frame.topic) != 0 || !shares_properties(p, &f) ||
-        !fits(p, &f))
-        return 0;
-    append(p, &f);
-    return 1;
+    return row->is_bundled ? add_to_bundle(e, row, &f) : add_to_batch(p, &f);
+}
+
+/* Compresses `len` bytes into the `room` bytes at `out`.  Returns the new length, or 0
+ * if compression is off, fails or does not fit. */
+static size_t deflate_to(
+    const struct pack *p, const char *in, size_t len, char *out, size_t room)
+{
+    const struct postbag_port *port = p->ctx->port;
+
+    return p->deflates &&
+                   port->deflate(port->ctx, in, len, out, &room) == POSTBAG_OK
+               ? room
+               : 0;
 }
 
 /* Compresses the batch and returns 1.  Returns 0 and leaves the batch unchanged
  * if compression fails or does not make it smaller. */
 static int deflate_body(struct pack *p)
 {
-    const struct postbag_port *port = p->ctx->port;
-    size_t header = p->is_raw ? HEADER_SIZE : 0;
+    size_t header = p->encoding == PACK_RAW ? HEADER_SIZE : 0;
     size_t len = p->frame.payload_len - header;
-    size_t room = len - 1;
     char *out;
 
     postbag__arena_reset(&p->deflated);
     out = postbag__arena_at(
-        &p->deflated, postbag__arena_reserve(&p->deflated, header + room));
-    if (out == NULL || port->deflate(port->ctx, p->body.bytes + header, len,
-                           out + header, &room) != POSTBAG_OK)
+        &p->deflated, postbag__arena_reserve(&p->deflated, header + len - 1));
+    if (out == NULL)
         return 0;
-    if (p->is_raw) {
+    len = deflate_to(p, p->body.bytes + header, len, out + header, len - 1);
+    if (len == 0)
+        return 0;
+    if (p->encoding == PACK_RAW) {
         memcpy(out, raw_header, MAGIC_SIZE);
         out[MAGIC_SIZE] = 1;
     }
     p->frame.payload = out;
-    p->frame.payload_len = header + room;
+    p->frame.payload_len = header + len;
     return 1;
+}
+
+static int finish_batch(struct pack *p)
+{
+    if (p->encoding == PACK_JSON)
+        postbag__arena_append(&p->body, "]", 1);
+    if (p->body.err != POSTBAG_OK)
+        return p->body.err;
+    p->frame.payload = p->body.bytes;
+    p->frame.payload_len = p->body.used - 1; /* without the final NUL */
+    if (!(p->deflates && deflate_body(p)) && p->encoding == PACK_JSON)
+        p->frame.property_count = 0;
+    return POSTBAG_OK;
+}
+
+static int finish_bundle(struct pack *p)
+{
+    struct arena *packet = &p->deflated;
+
+    if (p->body.err != POSTBAG_OK)
+        return p->body.err;
+    size_t len = p->body.used - 1;
+
+    postbag__bundle_write_start(&p->bundle, packet);
+    size_t start = packet->used - 1;
+
+    if (postbag__arena_reserve(packet, len) == ARENA_NONE)
+        return packet->err;
+    size_t packed =
+        deflate_to(p, p->body.bytes, len, packet->bytes + start, len - 1);
+
+    if (packed != 0)
+        packet->bytes[BUNDLE_FORMAT_AT] = BUNDLE_DEFLATED;
+    else
+        memcpy(packet->bytes + start, p->body.bytes, len);
+    p->frame.payload = packet->bytes;
+    p->frame.payload_len = start + (packed != 0 ? packed : len);
+    return POSTBAG_OK;
 }
 
 int postbag__envelope_pack_finish(struct envelope *e, struct postbag_frame *out)
 {
     struct pack *p = &e->pack;
+    int err = p->encoding == PACK_BUNDLE ? finish_bundle(p) : finish_batch(p);
 
-    if (!p->is_raw)
-        postbag__arena_append(&p->body, "]", 1);
-    if (p->body.err != POSTBAG_OK)
-        return postbag__fail(
-            &p->ctx->db->fault, POSTBAG_ENOMEM, "no memory for a batch");
-    p->frame.payload = p->body.bytes;
-    p->frame.payload_len = p->body.used - 1; /* without the final NUL */
-    if (!(p->deflates && deflate_body(p)) && !p->is_raw)
-        p->frame.property_count = 0;
+    if (err != POSTBAG_OK)
+        return postbag__fail(&p->ctx->db->fault, err, "no memory for a batch");
     *out = p->frame;
     return POSTBAG_OK;
 }

@@ -2,8 +2,14 @@
 /* Updates the state of each unconfirmed row after the broker's PUBACK, and after the back
  * end's answer. */
 #include "base/lesser.h"
+#include "base/log.h"
 #include "sender/receipts/parts.h"
 #include "sender/receipts/receipts.h"
+#include "sender/strikes.h"
+
+/* An answer's word on the order of keys holds this long.  The fleet may get shared workers
+ * while the gateway is idle. */
+enum { ORDER_HOLDS_US = 60 * 1000 * 1000 };
 
 /* ---- rows that the broker has accepted ---- */
 
@@ -54,7 +60,35 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
                                : came_too_early(r, slot, chain) ? RECEIPT_LOST
                                                                 : RECEIPT_SENT,
                       .is_owed = slot->is_held != 0,
+                      .is_bundled = slot->is_bundle != 0,
                       .coalesces = slot->coalesces != 0});
+}
+
+/* ---- bundles ---- */
+
+enum bundle_use postbag__receipts_bundle_use(
+    const struct receipts *r, int64_t now_us)
+{
+    const struct question *q = &r->question;
+
+    if (!r->is_on || !sender_uses_bundles(r->ctx) || q->lacks_bundles ||
+        !strikes_allow(&r->lost_bundles, now_us))
+        return BUNDLES_OFF;
+    return q->ordered_us != 0 && now_us - q->ordered_us <= ORDER_HOLDS_US
+               ? BUNDLES_PIPELINED
+               : BUNDLES_STRICT;
+}
+
+/* On MQTT 3.1.1, this is the only sign of a forbidden bundle_topic. */
+static void note_lost_bundle(struct receipts *r, int64_t seq, int64_t now_us)
+{
+    const struct strike failure = {
+        .mark = seq, .newest = r->cursor->lanes[0].begun};
+
+    if (postbag__strikes_add(&r->lost_bundles, failure, now_us))
+        postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "bundles are paused: the back end receives none on %s",
+            r->ctx->config->bundle_topic);
 }
 
 /* ---- answers ---- */
@@ -127,6 +161,8 @@ void postbag__receipts_apply_answer(struct receipts *r, int64_t now_us)
         if (row->is_confirmed) {
             unchain_overtaken(r, row, has_gap);
             is_catching_up |= row->state != RECEIPT_SENT;
+            if (row->is_bundled)
+                strikes_clear(&r->lost_bundles);
             row->state = RECEIPT_DONE;
             confirmed[row->lane] += row->weight;
             r->unsaved_extra += row->weight - 1;
@@ -146,11 +182,14 @@ void postbag__receipts_apply_answer(struct receipts *r, int64_t now_us)
             /* An old loss, as after a restore, is no sign of congestion. */
             if (!is_catching_up && !row->is_loaded)
                 lost[row->lane] += row->weight;
+            if (!is_catching_up && row->is_bundled)
+                note_lost_bundle(r, row->seq, now_us);
         }
     }
     postbag__unconfirmed_update(&r->list);
     for (int i = 0; i < POSTBAG__LANES; i++)
-        postbag__receipts_adapt_window(r, i, confirmed[i], lost[i]);
+        postbag__receipts_adapt_window(r, i, confirmed[i], lost[i],
+            i == 0 && was_full && r->question.pause_ms <= 0);
     postbag__pace_adapt(
         r, confirmed[0], was_full || r->list.lanes[0].lost > 0, now_us);
     postbag__time_question_learn(

@@ -43,12 +43,15 @@ static int64_t find_floor(const struct receipts *r)
 
 /* Returns 1 if, in some lane, the rows that the consumer has not been asked about
  * fill half of the receipt window or of the ramp.  If is_any_enough is set, a
- * single such row suffices. */
+ * single such row suffices.  A window that has grown for bundles counts only up to four
+ * times its first size. */
 static int has_unasked(const struct receipts *r, int is_any_enough)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (r->list.lanes[i].unasked >=
-            (is_any_enough ? 1 : r->lanes[i].window / 2))
+            (is_any_enough ? 1
+                           : lesser(r->lanes[i].window / 2,
+                                 INT64_C(2) * first_window(r))))
             return 1;
     return r->ramp != 0 && r->list.lanes[0].unasked >= r->ramp / 2;
 }

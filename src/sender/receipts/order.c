@@ -42,17 +42,13 @@ static int64_t find_delivered(
 /* Returns the same among the rows that have no PUBACK yet, as in a batch. */
 static int64_t find_unsettled(struct lane *l, int64_t seq, uint32_t chain)
 {
-    int64_t found = 0;
+    for (uint32_t i = postbag__lane_seek(l, seq); i > 0;) {
+        const struct entry *e = postbag__lane_at(l, --i);
 
-    for (uint32_t i = 0; i < l->count; i++) {
-        const struct entry *e = postbag__lane_at(l, i);
-
-        if (e->seq >= seq)
-            break;
         if (e->key == chain && e->is_chained && e->state != ENTRY_SETTLED)
-            found = e->seq;
+            return e->seq;
     }
-    return found;
+    return 0;
 }
 
 void postbag__receipts_chain(struct receipts *r, struct row *row)

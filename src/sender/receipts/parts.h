@@ -31,6 +31,17 @@ static inline uint32_t weight_of(const struct receipts *r, uint32_t bytes)
     return (uint32_t)lesser(weight, r->ctx->config->receipt_window);
 }
 
+/* Returns the window that a lane starts with.  With bundles, a backlog must earn the rest
+ * of receipt_window by quick answers.  Otherwise each gateway of a returning fleet would
+ * put all of it ahead of the others' alarms. */
+static inline uint32_t first_window(const struct receipts *r)
+{
+    enum { WITH_BUNDLES = 500 };
+
+    return (uint32_t)lesser(r->ctx->config->receipt_window,
+        sender_uses_bundles(r->ctx) ? WITH_BUNDLES : UINT32_MAX);
+}
+
 static inline int has_unread(const struct receipts *r, int lane)
 {
     return r->lanes[lane].read < r->lanes[lane].read_end;
@@ -80,11 +91,11 @@ int postbag__receipts_have_room(
  * `confirmed` and `lost` count places in that window; a large row takes
  * several.
  * - If rows were lost, the limit shrinks by `lost`, but at most by half.
- * - If no row was lost, the limit grows.
- * - If the lane has no backlog, the limit returns to receipt_window.  Earlier
- *   losses then say nothing about the broker's present state. */
-void postbag__receipts_adapt_window(
-    struct receipts *r, int lane, uint32_t confirmed, uint32_t lost);
+ * - If no row was lost, the limit grows.  It passes first_window only with has_earned.
+ * - If the lane has no backlog, the limit returns to first_window.  Earlier
+ *   answers then say nothing about the present state of broker and back end. */
+void postbag__receipts_adapt_window(struct receipts *r, int lane,
+    uint32_t confirmed, uint32_t lost, int has_earned);
 
 /* ---- load.c ---- */
 

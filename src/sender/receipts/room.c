@@ -5,6 +5,8 @@
 #include "sender/receipts/receipts.h"
 
 enum { MIN_WINDOW = 4 };
+/* With bundles, a batch exceeds the ramp by at most this many rows. */
+enum { BEYOND_RAMP = 100 };
 
 static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
 {
@@ -23,10 +25,12 @@ int postbag__receipts_have_room(
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
     uint32_t used = sums->all + first_sends_in_flight(r, lane) + unsent;
-
     /* A batch that has begun may fill up, so that the ramp costs no packets. */
+    int may_fill =
+        unsent > 0 && (unsent < BEYOND_RAMP || !sender_uses_bundles(r->ctx));
+
     return !has_unread(r, lane) &&
-           (unsent || postbag__pace_allows(r, lane, used - sums->resting)) &&
+           (may_fill || postbag__pace_allows(r, lane, used - sums->resting)) &&
            used - sums->resting < r->lanes[lane].window &&
            used < r->ctx->config->receipt_window;
 }
@@ -48,15 +52,20 @@ int postbag__receipts_admit_batch(
                r, lane, weight_of(r, batch->bytes) + batch->more);
 }
 
-void postbag__receipts_adapt_window(
-    struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
+void postbag__receipts_adapt_window(struct receipts *r, int lane,
+    uint32_t confirmed, uint32_t lost, int has_earned)
 {
     uint32_t most = r->ctx->config->receipt_window;
     int64_t window = r->lanes[lane].window;
 
     if (r->list.lanes[lane].all == 0 && r->cursor->lanes[lane].count == 0)
-        window = most;
-    window += lost > 0 ? -lesser(lost, window / 2) : (confirmed + 7) / 8;
+        window = first_window(r);
+    if (lost > 0)
+        window -= lesser(lost, window / 2);
+    else if (window < first_window(r))
+        window = lesser(window + (confirmed + 7) / 8, first_window(r));
+    else if (has_earned)
+        window += confirmed;
     r->lanes[lane].window =
         (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
 }

@@ -203,7 +203,8 @@ static int denial_of(const struct link *l, enum suspicion_end end)
 
 static int denied_topic_waits(struct retry *r)
 {
-    return postbag__hang_up_follows_denial(r) && r->poison.denied.more == 0 &&
+    return postbag__hang_up_follows_denial(r) &&
+           !slot_is_batch(&r->poison.denied) &&
            postbag__probe_is_waiting(r, &r->poison.denied);
 }
 

@@ -79,7 +79,7 @@ void postbag__poison_note_lost(struct retry *r, const struct slot *slot)
     postbag__suspicion_lost(&p->suspicion, slot->seq, slot->nth);
     if (p->suspicion.nth == slot->nth)
         p->oldest = *slot;
-    p->lost_other |= slot->more != 0 || slot->is_resend;
+    p->lost_other |= slot_is_batch(slot) || slot->is_resend;
     if (p->lost_probe.seq == 0 && !r->flow->is_alone &&
         postbag__hang_up_is_probe(r, slot))
         p->lost_probe = *slot;
