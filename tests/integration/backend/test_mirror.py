@@ -8,7 +8,6 @@ import contextlib
 import itertools
 import json
 import os
-import runpy
 import shutil
 import signal
 import sqlite3
@@ -24,8 +23,9 @@ import rig
 from postbag_backend import Message
 from postbag_backend.testing import deliver
 
-sys.path.append(str(mirrors.CLIENT))
-MAIN = runpy.run_path(str(mirrors.SCRIPT))["main"]
+sys.path += [str(mirrors.CLIENT), str(mirrors.SCRIPT.parent)]
+import mirror
+
 WELL = None, 0, True
 UNSET_S = 60 - time.time()
 ODD = ("NULL", "0", "1", "1.5", "'1'", "x'31'", "''", "x''", "'a'", "'A'",
@@ -344,12 +344,13 @@ class Faults(Case):
 
     def during_pause(self, action):
         """Runs a sweep in this process, and `action` between two pages."""
-        with (mock.patch("time.sleep", lambda _: action()),
-              mock.patch("fcntl.flock"),  # MAIN ends no lock, as an exit does.
+        clock = mock.Mock(time=time.time, sleep=lambda _: action())
+        with (mock.patch("mirror.time", clock),
+              mock.patch("mirror.fcntl"),  # Only an exit ends the run's lock.
               mock.patch.dict(os.environ, mirrors.ENV),
               mock.patch("sys.argv", ["mirror.py", "gw1.ini", self.source,
                                       "t", "--sweep=0"])):
-            return MAIN()
+            return mirror.main()
 
     def test_program_can_write_between_pages_and_a_moved_row_stays(self):
         self.create(columns="(v PRIMARY KEY)", rows=600)
