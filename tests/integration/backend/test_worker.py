@@ -298,6 +298,16 @@ class Long(workers.Case):
         self.worker("--alone")
         first.wait_err("another worker may have the client id")
 
+    def test_a_broker_that_dies_again_is_not_taken_for_another_worker(self):
+        worker = self.worker("--alone")
+        self.mosquitto.kill()
+        worker.wait_err("Connection refused")
+        self.mosquitto.restart()
+        worker.wait_err("subscribed", 2)
+        self.mosquitto.kill()
+        worker.wait_err("Connection refused", 2)
+        self.assertNotIn("another worker", worker.err())
+
     def test_status_reports_confirmed_messages_lost_by_a_restore(self):
         def put(count):
             with contextlib.closing(sqlite3.connect("a.db")) as db, db:
