@@ -11,6 +11,8 @@ from typing import Any
 LINK = re.compile(r"\[([^]]+)\]\(([^)]+)\)")
 # Only such a name is put into a command that someone may paste into a shell.
 PLAIN_NAME = re.compile(r"\w[\w.:-]{0,63}", re.ASCII)
+# These past events need no action, so they make no gateway a warning.
+HARMLESS = ("lease", "sessions_lost")
 
 
 @dataclass(frozen=True)
@@ -47,9 +49,7 @@ class Problem:
                          else f"For an operator on the server: {self.server}")
         elif self.gateway:
             parts.append(f"For an operator on the gateway: {self.gateway}")
-        text = " ".join(parts) + self.duration
-        return (text.replace("NAME", gateway) if PLAIN_NAME.fullmatch(gateway)
-                else text)
+        return with_name(" ".join(parts) + self.duration, gateway)
 
 
 @dataclass(frozen=True)
@@ -66,6 +66,12 @@ class Alarm:
 
     def __str__(self) -> str:
         return f"{self.text.removesuffix('.')}. {self.problem.advice()}"
+
+
+def with_name(text: str, gateway: str) -> str:
+    """Puts the gateway in the place of NAME, if that is safe in a shell."""
+    return (text.replace("NAME", gateway) if PLAIN_NAME.fullmatch(gateway)
+            else text)
 
 
 def read(link: Callable[[re.Match[str]], str] = lambda found: found[1]

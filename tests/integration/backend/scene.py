@@ -21,6 +21,12 @@ SECRET = b"4711-secret"
 MARKUP = "\"'><img src=x onerror=alert(1)><script>alert(2)<\\script>&amp;"
 ODD_NAMES = (MARKUP, "..", "a&name=b %20?", "100%_!", "W" * 255,
              "\u202egw-evil", "Zürich 水 🚰", "line\nbreak")
+# `postbag setup` accepts these: joiners, a soft hyphen, right-to-left and
+# Japanese text, umlauts and signs.
+WORLD_NAMES = ("نانوایی\u200cها ۱۲", "Café 👩\u200d🍳", "Back\xadstube",
+               "מאפי\xadית\u200f 7",
+               "東京都千代田区丸の内一丁目ベーカリー本店第一号機",
+               "Bäckerei Müller", "R&D  \"50%\" <a=b>?\\_")
 
 
 def receive(db, *publishes, error=None):

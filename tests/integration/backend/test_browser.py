@@ -21,7 +21,7 @@ from postbag_backend.store.restores import recovery
 from postbag_backend.remedies import PROBLEMS
 from samples import health, message, reply
 
-DESKTOP, LAPTOP, TABLET, PHONE = 1280, 1100, 960, 360
+DESKTOP, LAPTOP, TABLET, PHONE, NARROW = 1280, 1100, 960, 360, 320
 SALE = "01a2f3c4-5d6e-7f80-9a1b-2c3d4e5f60aa"
 COMMAND = "3f786850e387550fdab836ed7e6dc881de23001b"
 PAGES = ("", "gateway?name=pump-0412", "messages?gateway=pump-0412&text=a",
@@ -43,12 +43,26 @@ return [...document.querySelectorAll('td .name, td .id, .time')].filter(e =>
   e.getClientRects().length > 1 || e.closest('td, dd, p, h2')
   .getBoundingClientRect().right < e.getBoundingClientRect().right)
   .map(e => e.textContent);"""
+# A script that returns the texts of which a part is outside its box or screen.
+CLIPPED = """
+const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+const range = document.createRange(), clipped = [];
+while (texts.nextNode()) {
+  const box = texts.currentNode.parentElement
+    .closest('td, dd, p, h1, h2, body');
+  range.selectNode(texts.currentNode);
+  if (range.getBoundingClientRect().right
+      > box.getBoundingClientRect().right + 6)  // A final blank may hang over.
+    clipped.push(texts.currentNode.data);
+}
+return clipped;"""
 # A script that returns the words that continue on a second line. Ids may.
 BROKEN_WORDS = """
 const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 const range = document.createRange(), broken = [];
 while (texts.nextNode())
-  for (const word of texts.currentNode.data.matchAll(/\\b[a-z_]{5,}\\b/gi)) {
+  for (const word of texts.currentNode.data.matchAll(
+      /--[a-z]+|\\b[a-z_]{5,}\\b/gi)) {
     range.setStart(texts.currentNode, word.index);
     range.setEnd(texts.currentNode, word.index + word[0].length);
     if (range.getClientRects().length > 1) broken.push(word[0]);
@@ -81,7 +95,7 @@ def shared_browser():
 def show(browser, url, width=DESKTOP, scheme="light"):
     browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
         "width": width, "height": 800, "deviceScaleFactor": 1,
-        "mobile": width == PHONE})
+        "mobile": width <= PHONE})
     browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {
         "features": [{"name": "prefers-color-scheme", "value": scheme}]})
     browser.get(url)
@@ -132,6 +146,20 @@ class Page:
         self.find("header input").send_keys(f"{typed}\n")
         self.await_text(expected)
 
+    def submit(self, selector, typed):
+        """Fills in a field, presses its form's button, and awaits the page.
+        The driver cannot type emoji, so this pastes the text."""
+        self.script("window.isOld = true")
+        field = self.find(selector)
+        field.clear()
+        field.click()
+        self.browser.execute_cdp_cmd("Input.insertText", {"text": typed})
+        field.find_element("xpath", "ancestor::form//button").click()
+        rig.wait_for(lambda: self.script(
+            "return !window.isOld && document.readyState == 'complete'"),
+            typed)
+        return self.script("return document.querySelector('main').innerText")
+
     def without_javascript(self):
         switch = functools.partial(self.browser.execute_cdp_cmd,
                                    "Emulation.setScriptExecutionDisabled")
@@ -151,6 +179,66 @@ class Page:
             self.search("disconnected", "meter-2210")
             self.search(COMMAND.upper(), "Has it run?")
             self.search(SALE, "It has arrived")
+
+    def test_each_form_works_for_each_name(self):
+        scene.listen(self.db)
+        for number, name in enumerate(scene.WORLD_NAMES):
+            scene.store(self.db, health(gateway=name, pending=0), message(
+                1, gateway=name, subtopic="evt/sale", id=f"{SALE[:-1]}{number}"
+            ), message(2, gateway=name))
+            self.sql("INSERT INTO postbag_command(id, gateway, name)"
+                     " VALUES (?, ?, 'unlock')", f"order-{number}", name)
+        for width, (number, name) in itertools.product(
+                (DESKTOP, PHONE), enumerate(scene.WORLD_NAMES)):
+            with self.subTest(width=width, name=name):
+                self.show("command?id=none", width)
+                self.assertIn("1 to 1,", self.submit("[name=q]", name))
+                self.assertEqual(self.find("[name=q]").get_property("value"),
+                                 name)
+                self.find("td a").click()
+                self.await_text("Last health report")
+                self.click("Commands", "the newest first")
+                self.assertIn(f"order-{number}",
+                              self.submit("[name=text]", "unlock"))
+                self.click("Messages", "If a message is missing here")
+                found = self.submit("[name=text]", "sale")
+                self.assertIn("/evt/sale", found)
+                self.assertNotIn("id2", found)
+                self.assertIn("It has arrived", self.submit(
+                    "[name=text]", f"{SALE[:-1]}{number}"))
+
+    def test_no_text_is_clipped_on_a_narrow_screen_or_with_large_text(self):
+        self.fill()
+        names = "WAREHOUSE-HAMBURG-WEST-1", scene.WORLD_NAMES[4]
+        for name in names:
+            scene.store(self.db, message(1, gateway=name), health(
+                gateway=name, problems={"forward_sessions_lost": "WARNING",
+                                        "housekeeping_failing": "CRITICAL"}))
+            scene.command(self.db, name, name)
+        for path in *PAGES, *(f"gateway?name={quote(one)}" for one in names):
+            self.show(path, NARROW)
+            for size in "100%", "200%":
+                with self.subTest(path=path, size=size):
+                    self.script(
+                        f"document.documentElement.style.fontSize = '{size}'")
+                    self.assertEqual(self.script(CLIPPED), [])
+                    self.assertLessEqual(self.script(
+                        "return document.documentElement.scrollWidth"), NARROW)
+
+    def test_a_right_to_left_name_keeps_its_order(self):
+        persian, hebrew = scene.WORLD_NAMES[0], scene.WORLD_NAMES[3]
+        scene.receive(self.db, health(gateway=persian), health(gateway=hebrew))
+        self.show(f"gateway?name={quote(persian)}")
+        self.assertEqual(self.find("h1 bdi").get_property("textContent"),
+                         persian)
+        self.show(f"gateway?name={quote(hebrew)}")
+        lefts = self.script("""
+            return [...document.querySelector('h1 bdi').childNodes].map(n => {
+              const range = document.createRange();
+              range.selectNode(n);
+              return range.getBoundingClientRect().left; })""")
+        self.assertEqual(len(lefts), 5)
+        self.assertEqual(lefts, sorted(lefts, reverse=True))
 
     def test_a_sale_is_found_behind_newer_readings(self):
         scene.listen(self.db)
@@ -203,6 +291,7 @@ class Page:
             self.show("", width)
             self.assertRegex(self.find("main").text,
                              "\npostbag setup .*\npostbag relay ")
+            self.assertEqual(self.script(BROKEN_WORDS), [])
 
     def test_page_fits_the_screen_and_loads_only_its_own_files(self):
         self.fill()

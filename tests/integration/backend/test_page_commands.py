@@ -91,6 +91,44 @@ class Stories(Server):
         self.answer(request, {"command": "stored"})
         self.assert_says("reached its inbox.* No further verdict will come")
 
+    def assert_blames(self, pattern):
+        self.assert_says(pattern)
+        self.assertNotIn("repaired",
+                         command_page.render(self.db, {"id": "x"}).text)
+
+    def test_each_open_state_gives_the_cause_that_the_gateway_reports(self):
+        def check():
+            for problem, pattern in (
+                    ("paused", "has paused.* What to do .*postbag resume"),
+                    ("inbound", "not subscribed.* What to do Check that the")):
+                self.receive(health(inbox=MARK, problems={problem: "WARNING"}))
+                self.assert_blames(pattern)
+            self.receive(health(inbox=MARK, problems={"room": "WARNING"}))
+            self.assert_says("Problems of the gateway.* too little free space")
+        self.send()
+        check()
+        self.expire()
+        request, = self.ask()
+        check()
+        self.answer(request, {"command": "stored"})
+        check()
+        self.assert_says("postbag-backend inspect a ")
+
+    def test_a_command_for_a_replaced_board_says_so(self):
+        self.insert()
+        self.sql("INSERT INTO postbag_doubt(gateway, replaced_ms)"
+                 " VALUES ('a', {now} + 1000)")
+        self.assert_says("Problems of the gateway.* a new board")
+
+    def test_silence_is_not_blamed_on_the_handler(self):
+        self.send()
+        self.sql("UPDATE postbag_gateway SET contact_ms = contact_ms - 9000")
+        self.sql("UPDATE postbag_worker SET started_ms = {now} - 5000")
+        self.assert_blames("failed unnoticed.* power and link")
+        self.sql("UPDATE postbag_gateway SET contact_ms = 1,"
+                 " away_after_ms = NULL")
+        self.assert_blames("is silent.* power and link")
+
     def test_each_verdict_has_its_own_words(self):
         for name, answer, pattern in (
                 ('"é', {"command": "withdrawn"}, "never got this command"),

@@ -115,7 +115,7 @@ class Claims:
 
     def test_a_past_event_is_no_present_fault(self):
         scene.receive(self.db, health(problems={"lease": "WARNING"}))
-        self.assertIn("a PAST EVENT Earlier: Its relay crash", self.text("/"))
+        self.assertIn("a OK Earlier: Its relay crash", self.text("/"))
         self.assertRegex(self.text("/gateway?name=a"), "No present problem is"
                          " known.* Past events .* Its relay crashed")
 

@@ -106,6 +106,15 @@ class Rules:
         self.assert_list(report.fleet(self.db, 99))
         self.assert_view("postbag_status")
 
+    def test_upgraded_views_count_no_harmless_event_as_a_warning(self):
+        self.released("init")
+        schema.create(self.db)
+        scene.receive(self.db, health(problems={"sessions_lost": "WARNING"}))
+        for view in VIEWS:
+            self.assertEqual(
+                self.sql(f"SELECT severity, problems FROM {view}"),
+                [(0, "sessions_lost")])
+
     def test_views_have_the_worst_gateways_first(self):
         schema.create(self.db)
         self.add_problems()

@@ -2,6 +2,7 @@
 """Records when the workers connected to the broker. Call these inside a
 transaction."""
 from ..db.database import Database
+from .overview import Record
 
 
 def note(db: Database, worker: str, age_ms: int) -> None:
@@ -18,3 +19,10 @@ def read(db: Database) -> dict[str, int]:
         return {worker: ms for worker, ms in db.run(
             "SELECT worker, connected_ms FROM postbag_connection")}
     return {}
+
+
+def listens_since_ms(db: Database, workers: list[Record]) -> int:
+    """Since when a running one of these workers has been connected, or 0."""
+    connected = read(db)
+    return min((int(connected.get(each["id"]) or each["started_ms"])
+                for each in workers if each["state"] == "running"), default=0)

@@ -9,22 +9,27 @@ import json
 import os
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import NamedTuple
 
-from ..db.database import Database, Row
+from ..db.database import Database, Row, json_array
 from ..model import DEFAULT_CONSUMER, Message
 from . import message_index, messages
 from .commands.listing import STATES
 from .overview import Record
-from .words import Words
+from .words import Words, fold, shown
 
 SEARCH_S = 0.12
 # A step reads this many rows of a table, if it can skip most by their gateway.
 STEP_NUMBERS = 250_000
 STEP_ROWS = 10_000  # if it must examine each
 BATCH_ROWS = 100
+# SQL cannot judge a topic or name that is not ASCII. So a search remembers up
+# to this many that do not match, and lets SQL skip their other rows.
+MAX_MISSES = 1000
+MISSES = "(SELECT value->>0 FROM {rows})"
+DEFAULT_FILTER = "gw/+/#"
 NEWEST = 2**63 - 1
 LAST_MS = 253402300799000  # the end of the year 9999
 # Rows commit out of order, so numbers follow the time only this closely.
@@ -101,10 +106,14 @@ Step = Callable[[int], tuple[list[Record], int | None]]
 
 def of_messages(db: Database, place: Place, wanted: Filter,
                 limit: int) -> Found:
-    """One gateway's messages in this table."""
+    """One gateway's messages in this table. The words must be in the part of
+    the topic that follows the gateway's prefix."""
     assert wanted.gateway is not None
     gateway = db.storable(wanted.gateway)
-    condition, values = _message_condition(place, wanted)
+    prefixes = _prefixes(db, gateway) if wanted.words else []
+    wanted = replace(wanted, words=_without_prefix(wanted.words, prefixes))
+    condition, values = _message_condition(place, wanted, prefixes)
+    misses: set[str] = set()
     select = (f"SELECT {HEAD}, {place.arrival}, {place.rest}"
               f" FROM {place.table} WHERE {condition} AND")
     least, before = 0, wanted.before
@@ -125,12 +134,22 @@ def of_messages(db: Database, place: Place, wanted: Filter,
             own = ("gateway = ? AND number >= ? AND number < ?"
                    " ORDER BY number DESC")
             given = gateway, low or least, before
+        if misses:
+            own = f"topic NOT IN {MISSES} AND {own}"
+            given = json_array([each] for each in misses), *given
         return [_message(place, row) for row in db.run(
             f"{select} {own} LIMIT {BATCH_ROWS}", *values, *given)], low
 
+    def is_wanted(row: Record) -> bool:
+        topic = str(row["topic"])
+        if wanted.words.match(_subtopic(topic, prefixes)):
+            return _is_wanted(row, wanted)
+        if len(misses) < MAX_MISSES:
+            misses.add(topic)
+        return False
+
     return _with_reach(db, place.table, place.arrival, _walk(
-        step, lambda row: _is_wanted(row, wanted), before, limit,
-        is_unique=wanted.key is not None))
+        step, is_wanted, before, limit, is_unique=wanted.key is not None))
 
 
 def message(db: Database, trace: Record) -> Record | None:
@@ -147,16 +166,16 @@ def message(db: Database, trace: Record) -> Record | None:
 
 def of_commands(db: Database, wanted: Filter, limit: int) -> Found:
     """The commands of one gateway or of all, by the time of their creation."""
-    condition, values = wanted.words.candidates("(name || ' ' || id)")
+    condition, values = "true", list[object]()
+    misses: set[str] = set()
     if wanted.gateway is not None:
-        condition = f"gateway = ? AND {condition}"
-        values = db.storable(wanted.gateway), *values
+        condition, values = "gateway = ?", [db.storable(wanted.gateway)]
     if wanted.state:  # Only a literal lets SQLite use a partial index.
         assert wanted.state in STATES
         condition += f" AND state = '{wanted.state}'"
     if wanted.has_period:
         condition += " AND created_ms BETWEEN ? AND ?"
-        values = *values, wanted.from_ms, wanted.until_ms
+        values += wanted.from_ms, wanted.until_ms
     least, before = _numbers(db, "postbag_command", "created_ms",
                              wanted.before, wanted.from_ms, wanted.until_ms)
     is_indexed = wanted.state in ("waiting", "unknown")
@@ -167,14 +186,26 @@ def of_commands(db: Database, wanted: Filter, limit: int) -> Found:
         low = None if is_indexed else _next_window(
             db, "postbag_command", least, before,
             STEP_ROWS if wanted.gateway is None else STEP_NUMBERS)
+        name = f"CASE WHEN name IN {MISSES} THEN '' ELSE name END"
+        matches, given = (
+            wanted.words.candidates(f"({name} || ' ' || id)",
+                                    json_array([each] for each in misses))
+            if misses else wanted.words.candidates("(name || ' ' || id)"))
         return commands(
-            db, f"{condition} AND {number} >= ? AND {number} < ? ORDER BY"
-            f" {number} DESC LIMIT {BATCH_ROWS}", *values, low or least,
-            before), low
+            db, f"{condition} AND {matches} AND {number} >= ? AND {number} < ?"
+            f" ORDER BY {number} DESC LIMIT {BATCH_ROWS}", *values, *given,
+            low or least, before), low
 
-    return _with_reach(db, "postbag_command", "created_ms", _walk(
-        step, lambda row: wanted.words.match(f"{row['name']} {row['id']}"),
-        before, limit))
+    def is_wanted(row: Record) -> bool:
+        name = str(row["name"])
+        if wanted.words.match(f"{name} {row['id']}"):
+            return True
+        if len(misses) < MAX_MISSES and not wanted.words.match_partly(name):
+            misses.add(name)
+        return False
+
+    return _with_reach(db, "postbag_command", "created_ms",
+                       _walk(step, is_wanted, before, limit))
 
 
 def commands(db: Database, condition: str, *values: object) -> list[Record]:
@@ -259,11 +290,41 @@ def _bisect(db: Database, table: str, column: str,
     return low, high
 
 
-def _message_condition(place: Place, wanted: Filter) -> tuple[str, Row]:
+def _prefixes(db: Database, gateway: str) -> list[str]:
+    """What the gateway's topics begin with, up to the slash before their
+    subtopic. The longest comes first."""
+    filters = {DEFAULT_FILTER, *(each for each, in db.run(
+        "SELECT topic_filter FROM postbag_setup"))}
+    return sorted((each.removesuffix("/#").replace("+", gateway)
+                   for each in filters if "+" in each), key=len, reverse=True)
+
+
+def _subtopic(topic: str, prefixes: list[str]) -> str:
+    return next((topic.removeprefix(each) for each in prefixes
+                 if topic.startswith(each)), topic)
+
+
+def _without_prefix(words: Words, prefixes: list[str]) -> Words:
+    """Someone may paste a whole topic, or begin at any of its levels."""
+    for prefix in *prefixes, *map(shown, prefixes):
+        start = fold(prefix)
+        while start:
+            if words.folded.startswith(f"{start}/"):
+                return Words(words.folded.removeprefix(start))
+            start = start.partition("/")[2]
+    return words
+
+
+def _message_condition(place: Place, wanted: Filter,
+                       prefixes: list[str]) -> tuple[str, Row]:
     """It saves `_is_wanted` most of the work."""
     if wanted.key:
         return "source = ? AND id = ?", wanted.key
-    condition, values = wanted.words.candidates("topic")
+    cuts = "WHEN {find}(topic, ?) = 1 THEN substr(topic, length(?) + 1) "
+    condition, values = wanted.words.candidates(
+        f"(CASE {cuts * len(prefixes)}ELSE topic END)" if prefixes
+        else "topic",
+        *(each for prefix in prefixes for each in (prefix, prefix)))
     if wanted.has_period and place.arrival != "NULL":
         period = f"{place.arrival} BETWEEN ? AND ?"
         values = *values, wanted.from_ms, wanted.until_ms
@@ -289,7 +350,7 @@ def _is_wanted(row: Record, wanted: Filter) -> bool:
     times = [row["received_ms"]]
     if row["time_ms"] is not None and not (wanted.by_arrival and times[0]):
         times = [row["time_ms"], *times * row["is_doubtful"]]
-    return wanted.words.match(row["topic"]) and any(
+    return any(
         not isinstance(ms, int) or wanted.from_ms <= ms <= wanted.until_ms
         for ms in times)
 

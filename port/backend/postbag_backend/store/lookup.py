@@ -18,7 +18,7 @@ from . import history, ids, messages
 from .commands.listing import FLEET_MARK
 from .messages import SOURCE
 from .overview import Record
-from .words import Words, escaped, fold, is_unusual
+from .words import Words, escaped, fold, is_unusual, readings
 
 NEWEST_ROWS = 20_000
 STEP_GATEWAYS = 2000
@@ -63,20 +63,24 @@ def names(db: Database, words: Words, is_thorough: bool) -> Names:
     shortest: list[str] = []
     for each in NAMES if is_thorough else NAMES[:1]:
         column = each.split()[0]
-        unusual += [name for name, in db.run(
-            f"SELECT DISTINCT {each} {is_unusual(column)}")
-            if isinstance(name, str) and words.match(name)]
+        unusual += words.select({name for name, in db.run(
+            f"SELECT {each} {is_unusual(column)}") if isinstance(name, str)})
         condition, values = words.in_ascii(column)
         shortest += [name for name, in db.run(
             f"SELECT {each} {condition} ORDER BY length({column})"
             f" LIMIT {FEW_NAMES}", *values)]
     condition, values = words.in_ascii("gateway")
-    return Names(
-        len(shortest + unusual),
-        f"({condition} OR gateway {{among}})" if unusual else condition,
-        (*values, json_array(unusual)) if unusual else values,
-        next((name for name in shortest + unusual
-              if fold(str(name)) == words.folded), None))
+    found = shortest + unusual
+    if unusual:  # PostgreSQL hashes only the second form.
+        is_few = len(found) < FEW_NAMES
+        condition = (f"({condition} OR gateway " + (
+            "{among})" if is_few else "IN (SELECT value->>0 FROM {rows}))"))
+        values = *values, json_array(
+            unusual if is_few else ([each] for each in unusual))
+    exact = words.typed if words.typed in found else next(
+        (name for name in sorted(found, key=len)[:FEW_NAMES]
+         if fold(str(name)) == words.folded), None)
+    return Names(len(found), condition, values, exact)
 
 
 def is_reported(db: Database, problem: str) -> bool:
@@ -87,14 +91,25 @@ def is_reported(db: Database, problem: str) -> bool:
 
 def is_uuid(typed: str) -> bool:
     """Whether this can be an id that Postbag has given to a message."""
-    return messages.usual_spelling("".join(fold(typed).split())) is not None
+    return _as_uuid(typed) is not None
+
+
+def is_same_id(typed: str, id_: object) -> bool:
+    """Letter case and signs matter, except in a UUID."""
+    return typed == id_ or (is_uuid(typed)
+                            and _as_uuid(typed) == _as_uuid(str(id_)))
+
+
+def _as_uuid(typed: str) -> str | None:
+    return messages.usual_spelling("".join(readings(fold(typed))[-1].split()))
 
 
 def spellings(typed: str) -> list[str]:
     """The ids that someone who has typed this most likely means."""
-    usual = messages.usual_spelling("".join(fold(typed).split()))
+    usual = _as_uuid(typed)
     return list(dict.fromkeys(filter(None, (
-        usual, typed, fold(typed), typed.upper(),
+        usual, *(form for each in readings(typed)
+                 for form in (each, fold(each), each.upper())),
         usual and uuid.UUID(usual).hex))))
 
 
@@ -150,8 +165,8 @@ def gateway_message(db: Database, gateway: str, typed: str,
         *(last["source"] for last in messages.newest(db, gateway, 1))]
     scopes = list(map(ids.scope, _consumers(db, True)))
     return next(iter(_known(db, [
-        (Key(gateway, each, id_), scope) for each in sources
-        for id_ in spellings(typed) for scope in scopes])), None)
+        (Key(gateway, each, id_), scope) for id_ in spellings(typed)
+        for each in sources for scope in scopes])), None)
 
 
 def is_small(db: Database) -> bool:
@@ -205,20 +220,20 @@ def _in_tables(db: Database, typed: str, is_thorough: bool) -> list[Key]:
 
 def _probe(db: Database, id_: str, ending: str, most: int) -> list[Key]:
     """The gateways that have sent this id with their default source."""
-    rest = "true"
+    rest, first = "true", 0
     if not isinstance(db, Sqlite):
         if found := [Key(name, SOURCE + name, id_) for name, in db.run(
                 PROBE, f"\0{SOURCE}".encode(), f"\0{id_}{ending}".encode(),
                 most)]:
             return found
-        rest = MAY_BE_ENCODED
+        rest, first = MAY_BE_ENCODED, 1  # Only the encoded source is left.
     rows = db.run(f"SELECT name FROM postbag_gateway WHERE {rest} LIMIT ?",
                   most)
     for start in range(0, len(rows), STEP_GATEWAYS):
         if found := _known(db, [
                 (Key(name, source, id_), ending)
                 for name, in rows[start:start + STEP_GATEWAYS]
-                for source in messages.default_sources(str(name))]):
+                for source in messages.default_sources(str(name))[first:]]):
             return found[:MOST]
     return []
 

@@ -5,6 +5,7 @@ Neither database can do that. So SQL decides for plain ASCII, and passes all
 other texts on to Python.
 """
 import unicodedata
+from collections.abc import Iterable
 
 from ..db.database import Row
 
@@ -13,25 +14,69 @@ MAX_WORDS = 32
 LETTERS = str.maketrans({
     "ø": "o", "ł": "l", "đ": "d", "ð": "d", "ħ": "h", "ı": "i", "æ": "ae",
     "œ": "oe", "þ": "th", "’": "'", **dict.fromkeys("‐‑‒–—−", "-")})
+JOINERS = "\u200c\u200d"
+# What a ticket or a sentence puts around an id or a name.
+SIGNS = " \"'`„“”‚‘’«»‹›「」<>()[].,;:!?。"
+
+
+class Folding(dict[int, str]):
+    """A table for `str.translate`, which learns each character once."""
+
+    def __missing__(self, code: int) -> str:
+        parts = unicodedata.normalize("NFKD", chr(code)).casefold()
+        self[code] = "".join(
+            char for char in parts
+            if unicodedata.category(char) not in ("Mn", "Cf")
+        ).translate(LETTERS).lower()
+        return self[code]
+
+
+FOLDING = Folding()
 
 
 def fold(text: str) -> str:
     """The text in lower case, without accents and invisible characters."""
-    if not text.isascii():
-        text = "".join(
-            char for char in unicodedata.normalize("NFKD", text).casefold()
-            if unicodedata.category(char) not in ("Mn", "Cf")
-        ).translate(LETTERS)
-    return " ".join(text.lower().split())
+    return " ".join(text.translate(FOLDING).split())
+
+
+def readings(typed: str) -> list[str]:
+    """The text as it was typed, and then without the signs around it."""
+    unquoted = typed.strip().strip(SIGNS)
+    return list(dict.fromkeys(filter(None, (
+        typed, unquoted, unquoted.lstrip(f"#{SIGNS}"))))) or [""]
+
+
+def pieces(text: str) -> list[str]:
+    """Splits a text at its invisible characters, which could disguise a name.
+    Each second piece spells out such a character."""
+    if text.isprintable():
+        return [text]
+    found = [""]
+    for before, char in zip(f" {text}", text):
+        if (char.isprintable() or unicodedata.category(char) == "Zs"
+                or char in JOINERS and _takes_joiner(before)):
+            found[-1] += char
+        else:
+            found += ascii(char)[1:-1], ""
+    return found
+
+
+def is_plain(text: str) -> bool:
+    """Whether all is printable, apart from joiners that shape the text."""
+    return text.isprintable() or len(pieces(text)) == 1 and all(
+        char.isprintable() or char in JOINERS for char in text)
 
 
 def shown(text: str) -> str:
-    """Spells out invisible characters, which could disguise a name."""
-    if text.isprintable():
-        return text
-    return "".join(
-        char if char.isprintable() or unicodedata.category(char) == "Zs"
-        else ascii(char)[1:-1] for char in text)
+    """The text with its invisible characters spelled out."""
+    return text if text.isprintable() else "".join(pieces(text))
+
+
+def _takes_joiner(char: str) -> bool:
+    """A joiner shapes Arabic letters, Indian scripts and emoji."""
+    return not char.isascii() and (
+        unicodedata.category(char) in ("Mn", "Mc", "So", "Sk")
+        or char.isalpha() and unicodedata.bidirectional(char) == "AL")
 
 
 def is_unusual(column: str) -> str:
@@ -43,7 +88,7 @@ class Words:
     """What someone has typed. A text matches if it contains each word."""
 
     def __init__(self, typed: str) -> None:
-        self.folded = fold(typed)
+        self.typed, self.folded = typed, fold(typed)
         self._words = list(dict.fromkeys(self.folded.split()))[:MAX_WORDS]
 
     def __bool__(self) -> bool:
@@ -51,8 +96,24 @@ class Words:
 
     def match(self, text: object) -> bool:
         """Whether the text matches, as it is or as it is shown."""
-        return any(all(word in form for word in self._words)
-                   for form in map(fold, {str(text), shown(str(text))}))
+        return not self._words or all(
+            map(self._form(str(text)).__contains__, self._words))
+
+    def match_partly(self, text: str) -> bool:
+        """Whether the text contains any of the words."""
+        return any(map(self._form(text).__contains__, self._words))
+
+    def select(self, texts: Iterable[str]) -> list[str]:
+        """The texts that match. For many, this is quicker than `match`."""
+        found = [(self._form(text), text) for text in texts]
+        for word in self._words:
+            found = [each for each in found if word in each[0]]
+        return [text for _, text in found]
+
+    def _form(self, text: str) -> str:
+        if "\\" in self.folded:  # It may have been copied from the page.
+            text = f"{text} {shown(text)}"
+        return text.translate(FOLDING)
 
     def in_ascii(self, column: str) -> tuple[str, Row]:
         """A condition with its values, which is exact for plain ASCII."""
@@ -62,10 +123,12 @@ class Words:
             [f"{column} {{like}} ? ESCAPE '!'"] * len(self._words)
         ) or "true", tuple(f"%{escaped(word)}%" for word in self._words)
 
-    def candidates(self, column: str) -> tuple[str, Row]:
-        """A condition with its values, which each matching text meets."""
-        condition, values = self.in_ascii(column)
-        return f"({condition} OR {is_unusual(column)})", values
+    def candidates(self, text: str, *given: object) -> tuple[str, Row]:
+        """A condition with its values, which each matching text meets. `text`
+        is an expression, and `given` has its values."""
+        condition, patterns = self.in_ascii(text)
+        return f"({condition} OR {is_unusual(text)})", (
+            *(value for each in patterns for value in (*given, each)), *given)
 
 
 def escaped(text: str) -> str:

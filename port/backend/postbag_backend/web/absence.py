@@ -4,19 +4,26 @@ from ..db.database import Database
 from ..report import plural
 from ..store import messages
 from ..store.overview import Record
-from . import queries
+from . import problems, queries
+from .frame import Situation
 from .layout import badge, section
 from .markup import Html, exact_time, join, prose
 
 COLUMNS = ("It may be", "Verdict:state", "Why:wide")
 POSSIBLE, RULED_OUT, NO_SIGN = "possible", "ruled out", "no sign"
+UNKNOWN = "The server knows nothing about a gateway of this name."
 TAKEN = "Taken by a handler, the application or pruning"
+# These problems mean that messages may be lost, although no count shows it.
+LOSSES = {"limit_drops", "receipts_expired", "recreated", "database_changes",
+          "database_damage", "forward_lost", "forward_sessions_lost",
+          "forward_guesses", "replies_dropped", "ram"}
 Cause = tuple[str, str, object]  # what it is, the verdict, and why
 
 
-def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
+def in_list(db: Database, row: Record | None, now: Situation,
+            from_ms: int) -> Html:
     """Inside a transaction, explains a list of the gateway with this record
-    from `queries.presence`. The list may begin at a time."""
+    from `queries.suspect`. The list may begin at a time."""
     last_ms = row and row["message_ms"]
     taken: list[Cause]
     if row and last_ms is None:
@@ -32,12 +39,12 @@ def in_list(db: Database, row: Record | None, from_ms: int = 0) -> Html:
             " each message that it has read. Enter the message's id above: the"
             " server remembers those that have arrived."),
             _pruned(db, from_ms)]
-    return _section("If a message is missing here", db, row, taken)
+    return _section("If a message is missing here", db, row, now, taken)
 
 
-def of_id(db: Database, row: Record | None) -> Html:
+def of_id(db: Database, row: Record | None, now: Situation) -> Html:
     """Inside a transaction, explains an id that the server does not know."""
-    return _section("Where it can be", db, row, [
+    return _section("Where it can be", db, row, now, [
         (TAKEN, "only if old", prose(
             "The server would still know its id. It forgets ids after"
             " `--keep-days`, by default 90 days.")),
@@ -47,18 +54,22 @@ def of_id(db: Database, row: Record | None) -> Html:
             " newest stored message has the same source."))])
 
 
-def _section(title: str, db: Database, row: Record | None,
+def _section(title: str, db: Database, row: Record | None, now: Situation,
              taken: list[Cause]) -> Html:
     causes = [_waiting(row), _given_up(row), *taken, _restored(db, row)]
-    return section(title, None, COLUMNS, [
-        (cause, badge(verdict, "ok" if verdict == RULED_OUT else ""), why)
-        for cause, verdict, why in causes], "")
+    return join(
+        row and join(problems.doubt(row, now), problems.causes(row, now)),
+        section(title, None, COLUMNS, [
+            (cause, badge(verdict, "ok" if verdict == RULED_OUT else ""), why)
+            for cause, verdict, why in causes], ""))
 
 
 def _waiting(row: Record | None) -> Cause:
     title = "Still on the gateway, or on its way"
     pending = queries.reported_count(row, "pending") if row else None
-    if not row or pending is None:
+    if not row:
+        return title, POSSIBLE, UNKNOWN
+    if pending is None:
         return title, POSSIBLE, "The gateway has not reported its backlog."
     unconfirmed = queries.reported_count(row, "unconfirmed")
     return title, POSSIBLE, join(
@@ -72,8 +83,12 @@ def _waiting(row: Record | None) -> Cause:
 
 def _given_up(row: Record | None) -> Cause:
     title = "Given up by the gateway"
-    counts = {member: row and queries.reported_count(row, member)
+    if not row:
+        return title, POSSIBLE, UNKNOWN
+    counts = {member: queries.reported_count(row, member)
               for member in ("held", "dead", "dropped")}
+    if not any(counts.values()) and LOSSES.intersection(row["problems"]):
+        return title, POSSIBLE, "Its problems above can have lost messages."
     if None in counts.values():
         return title, POSSIBLE, "The gateway has not reported its losses."
     if not any(counts.values()):
@@ -86,7 +101,7 @@ def _given_up(row: Record | None) -> Cause:
 
 def _handler(db: Database) -> Cause:
     title, handlers = "Taken by a handler", messages.handlers_of(db)
-    if messages.only_handlers(db):
+    if handlers and all(handlers.values()):
         return title, POSSIBLE, ("A handler gets the messages, so none are"
                                  " stored. This is normal.")
     if "" in handlers.values():

@@ -2,11 +2,11 @@
 """The page of one command."""
 from ..db.database import Database
 from ..report import plural
-from ..store import history
+from ..store import history, status_view
 from ..store.commands import command_facts
-from . import frame, story
+from . import frame, problems, queries, story
 from .layout import (badge, command_link, facts, foreign, gateway_link,
-                     identifier, name, titled)
+                     identifier, name, other_id, search_link, titled)
 from .markup import both_times, join, number, tag, url
 from .server import Query, Response
 
@@ -15,7 +15,7 @@ LIMITS = ("A restored database or a replaced board can make this wrong in rare"
 
 
 def render(db: Database, query: Query) -> Response:
-    """The page for the query's `id`."""
+    """The page for the query's `id`, to which a search for `q` has led."""
     id_, now = query.get("id", ""), frame.read(db)
     with db.transaction(write=False):
         rows = history.commands(db, "id = ?", db.storable(id_))
@@ -23,16 +23,22 @@ def render(db: Database, query: Query) -> Response:
         return frame.notice(now, "No such command", join(
             "The server has no command with the id ", foreign(id_, "id"),
             ". That does not prove that none has run: it may have been"
-            " deleted, or lost in a restore."), 404)
+            " deleted, or lost in a restore. ",
+            search_link(id_, "Search for similar ids"), "."), 404)
     known, = command_facts.read(db, rows)
     row, told = known.row, story.tell(known, now)
     with db.transaction(write=False):
         behind = command_facts.held_up_by(db, known)
+        gateway = queries.presence(db, str(row["gateway"]), now) if (
+            row["state"] in ("waiting", "unknown")) else None
+        if gateway and status_view.is_replaced(db, gateway["gateway"]):
+            gateway["problems"].append("replaced")
     is_denied = row["state"] in ("expired", "rejected")
     return frame.document(
         now, f"Command {row['name']}",
         tag("h1", "Command ", name(row["name"]), " for ",
             gateway_link(row["gateway"]), badge(row["state"], told.tone)),
+        other_id(query.get("q", ""), row["id"]),
         tag("p", told.summary, class_=f"card verdict {told.tone}"),
         facts({"Has it run?": told.has_run,
                "What it waits for": told.waits_for,
@@ -43,6 +49,7 @@ def render(db: Database, query: Query) -> Response:
                    "a", plural(behind, "later command"), href=url(
                        "commands", gateway=row["gateway"], state="waiting"))
                if behind else None}, "rows"),
+        gateway and problems.causes(gateway, now, ("away", *told.named)),
         titled("Record", None, _record(known, now.now_ms)),
         reloads=row["state"] in ("waiting", "unknown"))
 

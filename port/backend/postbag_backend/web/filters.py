@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from datetime import datetime
 
 from ..store import history
-from ..store.words import Words
+from ..store.words import Words, readings
 from .frame import BadAddress
 from .markup import Html, join, tag, url
 from .server import Query
@@ -30,7 +30,7 @@ def parse(query: Query, states: Mapping[str, str]) -> history.Filter:
             or query.get("by", "") not in TIMES):
         raise BadAddress("Check the address.")
     wanted = history.Filter(
-        query.get("gateway"), Words(query.get("text", "")),
+        query.get("gateway"), Words(readings(query.get("text", ""))[-1]),
         query.get("state", ""), _time_ms(query.get("from", ""), False),
         _time_ms(query.get("until", ""), True), query.get("by") == "arrival",
         query.get("replies") == "hide", before=before(query))
@@ -65,7 +65,7 @@ def form(path: str, query: Query, states: Mapping[str, str],
     def field(label: str, name: str, kind: str) -> Html:
         return tag("label", tag("span", label), tag(
             "input", type=kind, name=name, value=query.get(name, ""),
-            autocapitalize="none"), class_=kind)
+            autocapitalize="none", dir="auto"), class_=kind)
 
     def choice(label: str, name: str, options: Mapping[str, str]) -> Html:
         return tag("label", tag("span", label), tag("select", *(

@@ -3,11 +3,10 @@
 from ..db.database import Database
 from ..push import state
 from ..report import span
-from ..store import overview
 from ..store.overview import Record
 from . import frame, gateway_list, search_page
 from .layout import badge, error_text, foreign, name, section, titled
-from .markup import Html, join, number, prose, relative_time, tag, url
+from .markup import Html, join, number, prose, relative_time, shell, tag, url
 from .queries import ROWS
 from .server import Query, Response
 
@@ -16,11 +15,12 @@ ALL = "gateways"
 TILES = {
     ALL: ("Gateways", "", "Gateways"),
     "critical": ("Critical", "critical", "Critical gateways"),
-    "warning": ("Warning", "warning",
-                "Gateways with a warning or a past event"),
+    "warning": ("Warning", "warning", "Gateways with a warning"),
     "losing": ("Losing messages", "warning",
                "Gateways with lost, dead or refused messages"),
     "away": ("Away", "warning", "Gateways that are away"),
+    "unheard": ("Not known", "warning",
+                "Gateways that may have failed unnoticed"),
     "backlog": ("Reported backlog", "",
                 "Gateways whose last report has a backlog"),
     "waiting_commands": ("Commands waiting", "",
@@ -31,7 +31,8 @@ TILES = {
                         "Gateways whose settings differ"),
     "certificates_expiring": ("Certificates expiring", "warning",
                               "Gateways whose certificate expires")}
-HIDDEN_IF_ZERO = ("losing", "settings_differ", "certificates_expiring")
+HIDDEN_IF_ZERO = ("losing", "unheard", "settings_differ",
+                  "certificates_expiring")
 WORKERS = ("Host", "State:state", "Consumer", "Version", "Started",
            "Heartbeat", "Reason:wide")
 PUSH = ("Host", "State:state", "Waiting", "Oldest", "Heartbeat", "Reason:wide")
@@ -48,7 +49,7 @@ def render(db: Database, query: Query) -> Response:
     if query.get("q", "").strip():
         return search_page.render(db, query, show)
     now = frame.read(db)
-    totals, found = overview.read(db, *gateway_list.limits(page), show)
+    totals, found = gateway_list.read(db, page, show, now, totals=TILES)
     return frame.document(
         now, "Fleet", tag("h1", "Fleet"),
         join(_tiles(totals, show, now), gateway_list.render(
@@ -62,7 +63,7 @@ def _first_steps() -> Html:
     return titled("No gateway has sent anything yet", None, tag(
         "div", tag("p", "To connect the first, run these commands on it. Put"
                    " in the address of this server's broker."),
-        *(tag("pre", command) for command in FIRST_STEPS),
+        *(tag("pre", shell(command)) for command in FIRST_STEPS),
         tag("p", prose(
             "The first tests the connection and writes the configuration. For"
             " a broker without TLS, write `mqtt://`. `postbag setup --help`"

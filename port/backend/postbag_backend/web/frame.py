@@ -13,6 +13,8 @@ from .server import Response
 
 MAX_ALARMS = 8
 REFRESH_S = 30
+# A worker may take this long to notice that it cannot hear the gateways.
+NOTICE_MS = 60_000
 DEAF = ("The server cannot hear any gateway now, because no worker listens.",
         " This page shows only what came before. A gateway may have failed"
         " since, and its new messages and commands wait.")
@@ -36,6 +38,21 @@ class Situation:
         """Whether the server would notice that a gateway comes or goes."""
         return any(each["state"] == "running" for each in self.workers)
 
+    @property
+    def has_left(self) -> str:
+        """While no worker listens, a condition for postbag_presence: the
+        gateway went away while a worker could still hear it."""
+        spans = [(each["started_ms"],
+                  (each["stalled_ms"] or each["heartbeat_ms"]) - NOTICE_MS)
+                 for each in self.workers if each["id"]]
+        deaf_ms = max((end for _, end in spans),
+                      default=self.now_ms - NOTICE_MS)
+        # A worker that has never reached the broker has heard no silence.
+        heard_ms = max((end for start, end in spans if start < end), default=0)
+        return (f"(NOT online AND coalesce(offline_ms < {deaf_ms:d} OR"
+                " contact_ms + coalesce(away_after_ms, 900000)"
+                f" < {heard_ms:d}, false))")
+
     def may_have_missed(self, gateway: Record) -> bool:
         """Whether a gateway counts as online only from an earlier connection
         to the broker. Its last will may have been lost in between."""
@@ -47,10 +64,9 @@ def read(db: Database) -> Situation:
     """Call this outside a transaction."""
     workers = consumers.workers(db)
     with db.transaction(write=False):
-        now_ms, connected = db.now_ms(), connections.read(db)
-    return Situation(now_ms, workers, alarms.read(db), min(
-        (connected.get(each["id"], each["started_ms"])
-         for each in workers if each["state"] == "running"), default=0))
+        now_ms = db.now_ms()
+        since_ms = connections.listens_since_ms(db, workers)
+    return Situation(now_ms, workers, alarms.read(db, workers), since_ms)
 
 
 def document(now: Situation | None, title: str, *content: object,
@@ -69,7 +85,7 @@ def document(now: Situation | None, title: str, *content: object,
     form = tag(
         "form", tag("input", type="search", name="q", value=search,
                     placeholder="Gateway, id or problem", aria_label="Search",
-                    maxlength=255, autocapitalize="none"),
+                    maxlength=1024, autocapitalize="none", dir="auto"),
         tag("button", "Search"), action=root, role="search")
     body = tag(
         "body",

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: MIT
 """A page of gateways, the worst first, with the remedies that they need."""
 import re
+from collections.abc import Collection
 
+from ..db.database import Database
+from ..store import overview
 from ..store.overview import Record
 from . import problems
 from .frame import BadAddress, Situation
 from .layout import badge, gateway_link, links, section
 from .markup import Html, join, number, relative_time, tag, url
-from .queries import ROWS
+from .queries import ROWS, note_departures
 from .server import Query
 
 REMEDIES = ("Problem:wide", "Remedy:wide", "Name")
@@ -23,15 +26,22 @@ def page_number(query: Query) -> int:
     return int(page)
 
 
-def limits(page: int) -> tuple[int, int]:
-    """For `overview.read`. An extra row shows that a page follows."""
-    return ROWS + 1, ROWS * (page - 1)
+def read(db: Database, page: int, show: str, now: Situation,
+         search: overview.Search | None = None, totals: Collection[str] = ()
+         ) -> tuple[dict[str, int], list[Record]]:
+    """As `overview.read`. An extra row shows that a page follows."""
+    sums, found = overview.read(db, ROWS + 1, ROWS * (page - 1), show, search,
+                                now.listens_since_ms, totals)
+    if not now.is_listening:
+        with db.transaction(write=False):
+            note_departures(db, found, now)
+    return sums, found
 
 
 def render(title: str, found: list[Record], page: int, now: Situation,
            **query: str) -> Html:
     """`query` is kept in the links to the other pages."""
-    shown, before = found[:ROWS], limits(page)[1]
+    shown, before = found[:ROWS], ROWS * (page - 1)
     return join(
         section(title, f"{before + 1:,} to {before + len(shown):,}, the worst"
                 " first" if shown else None, GATEWAYS,
@@ -47,10 +57,15 @@ def _remedies(gateways: list[Record], now: Situation) -> Html | None:
     """One row for each kind of problem among these gateways."""
     kinds = dict.fromkeys((name, problems.find(name, each, now))
                           for each in gateways for name in each["problems"])
-    rows = [(join(badge(problems.PAST) if found.is_event else None,
-                  found.meaning), problems.remedy(found),
-             problems.code_name(name)) for name, found in list(kinds)[:ROWS]]
-    return section("What to do", None, REMEDIES, rows, "") if rows else None
+    rows: list[problems.Line] = [
+        (join(badge(problems.PAST) if found.is_event else None, found.meaning),
+         problems.remedy(found), problems.code_name(name))
+        for name, found in sorted(kinds, key=lambda kind: kind[1].is_event)]
+    if any(map(now.may_have_missed, gateways)):
+        rows.insert(sum(not found.is_event for _, found in kinds),
+                    (problems.MISSED, problems.AWAIT_REPORT, None))
+    return section("What to do", None, REMEDIES, rows[:ROWS],
+                   "") if rows else None
 
 
 def _gateway(row: Record, now: Situation) -> tuple[object, ...]:

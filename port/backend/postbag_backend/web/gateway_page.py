@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from ..db.database import Database
 from ..model import Message
-from ..report import loss, span
+from ..report import span
 from ..settings import verbs as settings
 from ..store import history, messages
 from ..store.commands import command_facts
 from ..store.overview import Record
 from . import frame, layout, lists, problems, queries
-from .layout import badge, facts, foreign, links, section, severity, titled
+from .layout import badge, facts, foreign, links, section, titled
 from .markup import Html, both_times, exact_time, join, number, tag, url
 from .server import Query, Response
 
@@ -20,7 +20,6 @@ REPORTED = {"pending": "Backlog", "oldest_age_s": "Oldest message",
             "dead": "Dead on the gateway",
             "dropped": "Dropped", "delivered": "Delivered",
             "interval_s": "Report interval"}
-PROBLEMS = ("Problem:wide", "State:state", "Remedy:wide")
 NEWEST = 10
 
 
@@ -28,12 +27,11 @@ def render(db: Database, query: Query) -> Response:
     """The page for the query's `name`."""
     name, now = query.get("name", ""), frame.read(db)
     with db.transaction(write=False):
-        if not (row := queries.gateway(db, name)):
+        if not (row := queries.gateway(db, name, now)):
             return _unknown(name, now)
         stored = _messages(db, row, now)
     return frame.document(
-        now, name, tag("h1", foreign(name or "(no name)"),
-                       problems.state(row, now)),
+        now, name, tag("h1", layout.name(name), problems.state(row, now)),
         layout.tabs(name, "Overview"), _presence(row, now),
         _problems(row, now), _commands(db, row, now), stored,
         _report(row, now.now_ms), _settings(db, row["gateway"]), reloads=True)
@@ -41,8 +39,10 @@ def render(db: Database, query: Query) -> Response:
 
 def _unknown(name: str, now: frame.Situation) -> Response:
     return frame.notice(now, "No such gateway", join(
-        "The server does not know a gateway ", foreign(name), ". Check the"
-        " spelling. If it was removed, its ",
+        "The server does not know a gateway ", layout.name(name),
+        ". Check the spelling, or ",
+        layout.search_link(name, "search for the name"),
+        ". If it was removed, its ",
         tag("a", "messages", href=url("messages", gateway=name)), " and ",
         tag("a", "commands", href=url("commands", gateway=name)),
         " may still be there."), 404)
@@ -51,7 +51,7 @@ def _unknown(name: str, now: frame.Situation) -> Response:
 def _presence(row: Record, now: frame.Situation) -> Html:
     if row["contact_ms"] is None and row["reported_ms"] is None:
         connection = "never seen"
-    elif not now.is_listening:
+    elif not (now.is_listening or row.get("has_left")):
         connection = "not known, because no worker listens"
     elif now.may_have_missed(row):
         connection = problems.NOT_KNOWN
@@ -65,47 +65,18 @@ def _presence(row: Record, now: frame.Situation) -> Html:
 
 
 def _problems(row: Record, now: frame.Situation) -> Html:
-    grades = (row["health"].get("problems") or {}) | {
-        "lost_confirmed": "CRITICAL"}
-    levels = {name: 2 if grades.get(name) == "CRITICAL" else 1
-              for name in row["problems"]}
-    present: list[tuple[object, ...]] = []
-    past: list[tuple[object, ...]] = []
-    for name in sorted(levels, key=lambda name: -levels[name]):
-        found = problems.find(name, row, now)
-        (past if found.is_event else present).append((
-            join(problems.meaning(name, row, now), _details(name, row),
-                 tag("small", problems.code_name(name))),
-            None if found.is_event else severity(levels[name]),
-            problems.remedy(found, row["gateway"])))
+    present, past = problems.lines(row, now)
     reported = exact_time(row["reported_ms"])
     note = reported and join(" Its last report arrived at ", reported, ".")
-    doubt = join(
-        problems.MISSED, " The server connected at ",
-        exact_time(now.listens_since_ms), ". If the gateway is healthy, its"
-        " next report or message will show that."
-    ) if now.may_have_missed(row) else None
+    doubt = problems.doubt(row, now)
     return join(
-        section("Problems", None, PROBLEMS, present,
+        section("Problems", None, problems.COLUMNS, present,
                 join("No present problem is known.", note)
                 if now.is_listening and not doubt
                 else "The server cannot tell now whether it has any.",
-                lead=doubt and tag("p", doubt, class_="card warning lead")),
-        section("Past events", None, ("Event:wide", *PROBLEMS[1:]), past, "")
-        if past else None)
-
-
-def _details(problem: str, row: Record) -> Html | None:
-    if problem in (row["health"].get("problems") or {}):
-        topic = problem == "refused" and _reported_text(row, "refused_topic")
-        return join(
-            tag("small", "Most refused topic: ", topic) if topic else None,
-            tag("small", "In its report of ", exact_time(row["reported_ms"]))
-            if row["reported_ms"] else None)
-    if problem in ("lost_confirmed", "may_lack"):
-        return join(*(tag("small", f"Period: {loss(each)}.")
-                      for each in row["losses"]))
-    return None
+                lead=doubt),
+        section("Past events", None, ("Event:wide", *problems.COLUMNS[1:]),
+                past, "") if past else None)
 
 
 def _commands(db: Database, row: Record, now: frame.Situation) -> Html:
@@ -151,7 +122,8 @@ def _messages(db: Database, row: Record, now: frame.Situation) -> Html:
 def _report(row: Record, now_ms: int) -> Html:
     if not row["health"]:
         return section("Last health report", None, (), [], "It has sent none.")
-    figures: dict[str, object] = {"Release": _reported_text(row, "release")}
+    figures: dict[str, object] = {
+        "Release": problems.reported_text(row, "release")}
     for key, label in REPORTED.items():
         if (value := queries.reported_count(row, key)) is not None:
             figures[label] = (span if key.endswith("_s") else number)(value)
@@ -164,11 +136,6 @@ def _report(row: Record, now_ms: int) -> Html:
             made and join(" By its own clock, the gateway made it at ",
                           exact_time(int(made.timestamp() * 1000)), "."),
             class_="note"))
-
-
-def _reported_text(row: Record, key: str) -> Html | None:
-    value = row["health"].get(key)
-    return foreign(value) if value and isinstance(value, str) else None
 
 
 def _settings(db: Database, name: str) -> Html:

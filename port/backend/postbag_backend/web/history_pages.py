@@ -4,7 +4,7 @@ from ..db.database import Database
 from ..store import history, lookup
 from ..store.commands import command_facts, listing
 from . import absence, filters, frame, lists, queries
-from .layout import gateway_link, links, tabs
+from .layout import gateway_link, links, stranger, tabs
 from .markup import Html, join, tag, url
 from .queries import ROWS
 from .server import Query, Response
@@ -39,17 +39,24 @@ def render_messages(db: Database, query: Query) -> Response:
         if is_id or lookup.is_uuid(typed) and not any(
                 each.rows for each in found.values()):
             return frame.redirect(url("message", gateway=gateway, id=typed))
-        row = queries.presence(db, gateway)
-        missing = absence.in_list(db, row, wanted.from_ms)
+        row = queries.suspect(db, gateway, now)
+        missing = absence.in_list(db, row, now, wanted.from_ms)
+        other = lists.elsewhere(typed, lookup.commands(db, typed)) if (
+            typed and not any(each.rows for each in found.values())) else None
     lag = None if "before" in query else lists.lag(row, now)
     sections = [lists.messages(key, each.rows, "None was found so far.",
                                *_further("messages", query, each, list=key),
                                lead=lag if key == "stored" else None)
                 for key, each in found.items() if each.rows or each.is_cut]
     return frame.document(
-        now, f"Messages of {gateway}", top, *sections or [tag(
-            "p", "No matching message is kept on the server. That does not"
-            " mean that none has arrived.", class_="card verdict")], missing,
+        now, f"Messages of {gateway}", top,
+        stranger(gateway) if gateway and not row else None,
+        *sections or [tag(
+            "p", _none("message", query), " That does not mean that none has"
+            " arrived.", class_="card verdict")], other,
+        tag("p", "This has searched the topics after the gateway's prefix, and"
+            " whole ids. It has not searched payloads or parts of ids.",
+            class_="note") if typed else None, missing,
         reloads=not filters.is_narrowed(query))
 
 
@@ -63,14 +70,39 @@ def render_commands(db: Database, query: Query) -> Response:
         return _refuse(now, "Commands", top, error)
     with db.transaction(write=False):
         found = history.of_commands(db, wanted, ROWS)
+        hints = None if found.rows else _hints(db, query)
     return frame.document(
         now, "Commands", top, lists.commands(
             "Commands", "the newest first", command_facts.read(db, found.rows),
             now, "None was found so far." if found.is_cut else
-            "No matching command is kept on the server. Old commands can have"
-            " been deleted.", *_further("commands", query, found),
+            f"{_none('command', query)} Old commands can have been deleted.",
+            *_further("commands", query, found), hints,
             with_gateway=wanted.gateway is None),
         reloads=not filters.is_narrowed(query))
+
+
+def _none(kind: str, query: Query) -> str:
+    """A later page says nothing about the rows of the earlier ones."""
+    if "before" in query:
+        return f"No older {kind} on the server matches."
+    return (f"No {kind} on the server matches all the fields above."
+            if filters.is_narrowed(query)
+            else f"No {kind} is kept on the server.")
+
+
+def _hints(db: Database, query: Query) -> Html:
+    """For a list without commands."""
+    gateway, typed = query.get("gateway"), query.get("text", "").strip()
+    key = (lookup.gateway_message(db, gateway, typed)
+           if gateway and lookup.is_uuid(typed) else None)
+    return join(
+        stranger(gateway)
+        if gateway and not queries.is_known(db, gateway) else None,
+        typed and join(
+            lists.elsewhere(typed, lookup.commands(db, typed), key),
+            tag("p", "This has searched the names and ids of commands. It has"
+                " not searched their payloads, replies or gateways' names.",
+                class_="note")))
 
 
 def _top(path: str, query: Query, states: dict[str, str],

@@ -4,10 +4,12 @@ import re
 from collections.abc import Mapping, Sequence
 
 from ..report import SEVERITIES
+from ..store.lookup import is_same_id
+from ..store.words import pieces
 from .markup import Html, join, table, tag, url
 
 MAX_TEXT = 300
-SHORT_NAME = 24  # Such a text fits on a phone, and so is never wrapped.
+SHORT_NAME = 24  # Such a text is not wrapped on a wide screen.
 SHORT_ID = 40
 
 
@@ -60,12 +62,14 @@ def severity(level: int) -> Html:
 
 
 def foreign(value: object, style: str | None = None) -> Html | None:
-    """Text of any length and writing direction."""
+    """Text of any length and writing direction. A character that is spelled
+    out is isolated, or its Latin letters would reorder the text."""
     if value is None:
         return None
     text = str(value)
-    return tag("bdi", text[:MAX_TEXT], "…" * (len(text) > MAX_TEXT),
-               class_=style)
+    parts = (tag("bdi", each, class_="escape") if place % 2 else each
+             for place, each in enumerate(pieces(text[:MAX_TEXT])))
+    return tag("bdi", *parts, "…" * (len(text) > MAX_TEXT), class_=style)
 
 
 def name(value: object) -> Html | None:
@@ -87,6 +91,30 @@ def gateway_link(gateway: object) -> Html:
 def command_link(command: object, *label: object) -> Html:
     """A link to the page of the command with this id."""
     return tag("a", *label, href=url("command", id=command))
+
+
+def search_link(typed: str, label: str) -> Html:
+    """A link to the header's search."""
+    return tag("a", label, href=url("", q=typed))
+
+
+def other_id(typed: str, *found: object) -> Html | None:
+    """Warns if none of the ids that were found is the one that was typed."""
+    if not typed or any(is_same_id(typed, each) for each in found):
+        return None
+    return tag("p", "You have searched for ", foreign(typed, "id"), ", but the"
+               " id here is ", foreign(found[0], "id"), ". Check that you mean"
+               " it, because ids can differ in letter case or signs alone.",
+               class_="card warning lead")
+
+
+def stranger(gateway: str) -> Html:
+    """Says that the server has no contact with a gateway on record."""
+    return tag("p", "The server does not know a gateway ", name(gateway),
+               ". Check the spelling, or ", search_link(
+                   gateway, "search for the name"), ". It may also have been"
+               " removed, or not have connected yet.",
+               class_="card warning lead")
 
 
 def error_text(error: object) -> Html | None:

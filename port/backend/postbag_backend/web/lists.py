@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: MIT
 """The tables of messages and of commands."""
+from .. import remedies
 from ..store.commands.command_facts import Facts
 from ..store.history import Found
+from ..store.lookup import Key
 from ..store.overview import Record
 from . import story
 from .frame import Situation
 from .layout import (badge, command_link, error_text, foreign, gateway_link,
-                     identifier, name, section)
+                     identifier, name, search_link, section)
 from .markup import Html, exact_time, join, number, tag, url
 from .queries import reported_count
 
@@ -34,17 +36,20 @@ def lag(gateway: Record | None, now: Situation) -> Html | None:
     if not gateway:
         return None
     pending = reported_count(gateway, "pending")
+    held = [f"{remedies.find(each).meaning} " for each in gateway["problems"]
+            if each in ("paused", "stalled", "refused")]
     heard = exact_time(gateway["contact_ms"])
     is_cut_off = (not (gateway["online"] and now.is_listening)
                   or now.may_have_missed(gateway))
     return tag(
-        "p", "Newer messages may still wait on the gateway. ",
+        "p", "Newer messages may still wait on the gateway. ", *held,
         join("It has not been heard since ", heard, ". ")
         if heard and is_cut_off else None,
         join("It reported a backlog of ", number(pending), " at ",
              exact_time(gateway["reported_ms"]), ". ") if pending else None,
         "Compare the time of the event before you confirm a message.",
-        class_="card warning lead" if pending or is_cut_off else "note lead")
+        class_="card warning lead" if pending or is_cut_off or held
+        else "note lead")
 
 
 def commands(title: str, note: object, found: list[Facts], now: Situation,
@@ -80,6 +85,22 @@ def cut_off(found: Found) -> Html | None:
                " server. ",
                reached and join("It went back to ", reached, ". "),
                "Older entries may match.", class_="card warning")
+
+
+def elsewhere(typed: str, commands: list[Record],
+              message: Key | None = None) -> Html:
+    """Points to where else a text can be that a list does not have."""
+    found = [join(
+        "The id ", identifier(each["id"]), " belongs to ",
+        command_link(each["id"], "the command ", name(each["name"])), " for ",
+        gateway_link(each["gateway"]), ". ") for each in commands]
+    if message:
+        found.append(join(
+            "The id ", identifier(message.id), " belongs to ", tag(
+                "a", "a message", href=url("message", **message._asdict())),
+            " of this gateway. "))
+    return tag("p", *found, search_link(typed, "Search the whole fleet"),
+               " for this text.", class_="card lead")
 
 
 def _message(row: Record) -> tuple[object, ...]:

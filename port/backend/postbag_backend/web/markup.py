@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Builds HTML. Every value is escaped, unless this module has made it."""
+import functools
 import html
 import time
 from collections.abc import Sequence
@@ -31,12 +32,22 @@ def join(*parts: object) -> Html:
 
 def tag(element: str, /, *children: object, **attributes: object) -> Html:
     """Write class_ for class, and aria_label for aria-label."""
-    start = element + "".join(
-        f' {name.strip("_").replace("_", "-")}="{escape(value)}"'
-        for name, value in attributes.items() if value is not None)
+    start = element + "".join([
+        _attribute(name, str(value))
+        for name, value in attributes.items() if value is not None])
     if element in VOID:
         return Html(f"<{start}>")
     return Html(f"<{start}>{join(*children)}</{element}>")
+
+
+@functools.lru_cache
+def _attribute(name: str, value: str) -> str:
+    """A form can submit the value, so it must stay exactly as it is."""
+    text = html.escape(value)
+    if not text.isprintable():
+        text = "".join(char if char.isprintable() else f"&#{ord(char)};"
+                       for char in text)
+    return f' {name.strip("_").replace("_", "-")}="{text}"'
 
 
 def url(path: str, **query: object) -> str:
@@ -96,9 +107,17 @@ def both_times(ms: object, now_ms: int) -> Html | None:
                 tag("small", "(", relative_time(ms, now_ms), ")"))
 
 
+def shell(command: str) -> Html:
+    """A command whose lines do not break after the dashes of an option."""
+    return Html(" ".join(
+        tag("span", word, class_="word") if word.startswith("-")
+        else escape(word) for word in command.split(" ")))
+
+
+@functools.lru_cache
 def prose(text: str) -> Html:
     """One of our own texts, in which backticks enclose code."""
-    return join(*(tag("code", part) if place % 2 else part
+    return join(*(tag("code", shell(part)) if place % 2 else part
                   for place, part in enumerate(text.split("`"))))
 
 

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: MIT
 """The page of one message: whether it has arrived, and what became of it."""
+import shlex
+
 from ..db.database import Database, json_array
+from ..model import DEFAULT_CONSUMER
 from ..sending import command_id
 from ..store import history, lookup, messages
 from ..store.commands import command_facts
 from ..store.overview import Record
 from . import absence, filters, frame, lists, queries
 from .layout import (badge, command_link, error_text, facts, foreign,
-                     gateway_link, identifier, links, section, tabs, titled)
+                     gateway_link, identifier, links, other_id, section,
+                     stranger, tabs, titled)
 from .markup import Html, both_times, join, number, prose, tag, url
 from .server import Query, Response
 
@@ -21,7 +25,7 @@ STATES = {
                   " later, by itself."),
     "dead": ("critical", "The server could not apply it, and keeps it as a"
              " dead letter. For an operator on the server: Fix the cause, and"
-             " run `postbag-backend dead retry`."),
+             " run `postbag-backend dead retry WHICH`."),
     "waiting": ("warning", "It waits to be pushed to the application."),
     "missing": ("warning", "This consumer has no record of it.")}
 PLACES = ("State:state", "Consumer", "Meaning:wide", "Error:wide")
@@ -37,7 +41,8 @@ PENDING = {
 
 def render(db: Database, query: Query) -> Response:
     """The page for the query's `gateway` and `id`, and any `source`. The
-    search for its stored row begins below the number `before`."""
+    search for its stored row begins below the number `before`. `q` is what
+    someone has searched for."""
     gateway, typed = query.get("gateway", ""), query.get("id", "")
     typed = typed if "source" in query else typed.strip()  # as in our links
     if not typed:
@@ -63,7 +68,8 @@ def render(db: Database, query: Query) -> Response:
                if any(each["state"] == state for each in places)]
     is_open = stored.is_cut and not stored.rows
     return frame.document(
-        now, "Message", _heading(gateway), _verdict(pending, caused),
+        now, "Message", _heading(gateway),
+        other_id(query.get("q", typed), key.id), _verdict(pending, caused),
         lists.commands(
             "Commands that it has caused", None,
             command_facts.read(db, caused), now, join(
@@ -79,12 +85,19 @@ def render(db: Database, query: Query) -> Response:
         section("What became of it", None, PLACES, [
             (badge(each["state"], STATES[each["state"]][0]),
              foreign(each["consumer"]) if len(places) > 1 else None,
-             prose(STATES[each["state"]][1]),
+             _meaning(each),
              error_text(each["detail"]) if each["state"] in pending else None)
             for each in places if not is_open or each["state"] in pending],
             "The server has its id. Whether it is also stored is still open."),
         reloads=bool(pending) or any(
             each["state"] in ("waiting", "unknown") for each in caused))
+
+
+def _meaning(place: Record) -> Html:
+    which = str(place["number"])
+    if place["consumer"] != DEFAULT_CONSUMER:
+        which += f" --consumer {shlex.quote(str(place['consumer']))}"
+    return prose(STATES[place["state"]][1].replace("WHICH", which))
 
 
 def _verdict(pending: list[str], caused: list[Record]) -> Html:
@@ -115,12 +128,14 @@ def _heading(gateway: str) -> Html:
 
 def _unknown(db: Database, now: frame.Situation, gateway: str,
              typed: str) -> Response:
+    row = queries.suspect(db, gateway, now)
     return frame.document(
-        now, "Message", _heading(gateway),
-        tag("p", "No record of the id ", foreign(typed, "id"),
-            " was found for this gateway.", class_="card verdict warning"),
+        now, "Message", _heading(gateway), None if row else stranger(gateway),
+        tag("p", "No record of the id ", foreign(typed, "id"), " was found"
+            " among this gateway's messages.", class_="card verdict warning"),
         _no_refund("If it arrives later, the application can still act on it"),
-        absence.of_id(db, queries.presence(db, gateway)), reloads=True)
+        lists.elsewhere(typed, lookup.commands(db, typed)),
+        absence.of_id(db, row, now), reloads=True)
 
 
 def _record(key: lookup.Key, row: Record, now_ms: int) -> Html:

@@ -17,7 +17,7 @@ from urllib.parse import parse_qsl
 from ..model import Error
 
 MAX_CONNECTIONS = 32
-MAX_QUERY_BYTES = 4096
+MAX_QUERY_BYTES = 16384  # A link can have a long name twice, in escapes.
 STOP_POLL_S = 0.1
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; style-src 'self';"

@@ -6,8 +6,10 @@ only a command that is `expired` or `rejected` has certainly not run.
 """
 from dataclasses import dataclass, replace
 
+from .. import remedies
 from ..report import plural
 from ..store.commands.command_facts import Facts
+from . import problems
 from .frame import Situation
 from .layout import command_link, identifier, name
 from .markup import Html, exact_time, join, prose
@@ -25,6 +27,9 @@ STAYS = ("A command stays in the inbox while its handler is busy, or if no"
 REPAIR = ("If this lasts, have the program that handles this command started"
           " or repaired. For an operator on the server: `postbag-backend"
           " inspect NAME` shows the gateway's inbox.")
+POWER = "Have the gateway's power and link checked."
+# A summary, what the command waits for, and what to do.
+Obstacle = tuple[str, object, object]
 
 
 @dataclass(frozen=True)
@@ -36,6 +41,7 @@ class Story:
     waits_for: object = NOTHING
     advice: object = NOTHING
     refund: object = None
+    named: tuple[str, ...] = ()  # the gateway's problems that it explains
 
 
 def tell(facts: Facts, now: Situation) -> Story:
@@ -44,7 +50,8 @@ def tell(facts: Facts, now: Situation) -> Story:
     if row["state"] == "answered":
         story = _answered()
     elif row["state"] == "unknown":
-        story = _unknown(facts, now)
+        holdups = [] if row["has_reply"] else _holdups(facts, now)
+        story = _held(_unknown(facts, now, bool(holdups)), holdups)
     elif row["state"] != "waiting":
         story = _denied(facts)
     else:
@@ -115,19 +122,18 @@ def _unsent(facts: Facts, now: Situation) -> Story:
     obstacles = _obstacles(facts, now) or [(
         "It is about to be sent.", "Its turn. The server sends a gateway only"
         " a few commands at once.", "Reload this page in a few seconds.")]
-    summaries, causes, remedies = zip(*obstacles)
+    summaries, causes, steps = zip(*obstacles)
     return Story(
         summaries[0], "", has_run, _sentences(*causes),
-        _sentences(*remedies, "Without a deadline, it waits until it is sent"
+        _sentences(*steps, "Without a deadline, it waits until it is sent"
                    " or cancelled." if facts.deadline_ms is None else join(
                        "It is not sent after its deadline, ",
                        exact_time(facts.deadline_ms), ".")), NOT_YET)
 
 
-def _obstacles(facts: Facts,
-               now: Situation) -> list[tuple[str, object, object]]:
-    """Each has a summary, what the command waits for, and what to do."""
-    found: list[tuple[str, object, object]] = []
+def _obstacles(facts: Facts, now: Situation) -> list[Obstacle]:
+    """What keeps the server from sending a command."""
+    found: list[Obstacle] = []
     if not now.is_listening:
         found.append(("It waits for the server.", "A worker on the server."
                       " None listens now.", "Deal with the alarm at the top."))
@@ -140,8 +146,7 @@ def _obstacles(facts: Facts,
         found.append((
             "It waits for the gateway to return.", join(
                 "The gateway's return. It was last heard at ",
-                exact_time(facts.gateway["contact_ms"]), "."),
-            "Have the gateway's power and link checked."))
+                exact_time(facts.gateway["contact_ms"]), "."), POWER))
     if first := facts.blocker:
         found.append((
             "It waits behind an earlier command.", join(
@@ -152,32 +157,82 @@ def _obstacles(facts: Facts,
     return found
 
 
+def _holdups(facts: Facts, now: Situation) -> list[Obstacle]:
+    """What keeps the gateway's reply or verdict from coming. Each summary is a
+    sentence about the gateway."""
+    gateway, cannot = facts.gateway, "The gateway cannot be heard now."
+    found = [(cannot, cause, step)
+             for _, cause, step in _obstacles(facts, now)]
+    if not gateway:
+        return found
+    heard = join(" It was last heard at ", exact_time(gateway["contact_ms"]),
+                 ".")
+    if not found and not gateway["online"]:
+        found.append((cannot, join("The gateway is silent.", heard), POWER))
+    elif not found and now.may_have_missed(gateway):
+        found.append(("The gateway may have failed unnoticed.",
+                      join("A sign of the gateway. ", problems.MISSED, heard),
+                      problems.AWAIT_REPORT))
+    for each in _reported(facts):
+        if each in problems.HOLDING:
+            problem = remedies.find(each)
+            found.append((
+                f"The gateway reports: {problem.meaning}", join(
+                    "At ", exact_time(gateway["reported_ms"]), " the gateway"
+                    f" reported: {problem.meaning} That can hold up a command,"
+                    " or only its reply."),
+                problems.remedy(problem, str(gateway["name"]))))
+    return found
+
+
+def _reported(facts: Facts) -> list[str]:
+    return str(facts.gateway and facts.gateway["problems"] or "").split()
+
+
+def _held(story: Story, holdups: list[Obstacle]) -> Story:
+    """Adds the holdups, and puts their remedies before the story's advice."""
+    if not holdups:
+        return story
+    summaries, causes, steps = zip(*holdups)
+    return replace(
+        story, summary=f"{story.summary} {summaries[0]}",
+        waits_for=_sentences(story.waits_for, *causes),
+        advice=_sentences(*steps, story.advice),
+        named=problems.HOLDING)
+
+
+def _repair(facts: Facts) -> Html:
+    return prose(remedies.with_name(REPAIR, str(facts.row["gateway"])))
+
+
 def _sent(facts: Facts, now: Situation) -> Story:
     row, gateway = facts.row, facts.gateway
     has_run = (f"Not known yet. The server has sent it"
                f" {plural(row['sends'], 'time')}, and has no reply.")
-    obstacles = _obstacles(facts, now)
-    if obstacles or not gateway:
-        _, causes, remedies = zip(*obstacles)
-        return Story(
-            "It was sent, but the gateway cannot be heard now.", "", has_run,
-            _sentences("The gateway's reply. That first needs this:", *causes),
-            _sentences(*remedies), NOT_YET)
+    stuck = gateway and "command_age" in _reported(facts) and join(
+        "At ", exact_time(gateway["reported_ms"]), " the gateway reported"
+        " about its inbox that a command had waited there too long.")
+    holdups = _holdups(facts, now)
+    if holdups or not gateway:
+        return _held(Story(
+            "It was sent, and may have run.", "", has_run,
+            _sentences("The gateway's reply.", stuck),
+            stuck and _repair(facts), NOT_YET), holdups)
     is_heard = gateway["contact_ms"] > (row["first_sent_ms"] or now.now_ms)
     where = ("The gateway has been in contact since, so the command probably"
              " waits in the gateway's inbox." if is_heard else
              "The command is on its way, or waits in the gateway's inbox.")
-    stuck = "command_age" in (gateway["problems"] or "").split() and join(
-        "At ", exact_time(gateway["reported_ms"]), " the gateway reported that"
-        " a command had waited there too long.")
     return Story(
         "It was sent, and " + ("probably waits" if is_heard else "may wait")
         + " in the gateway's inbox.", "", has_run,
         _sentences("The gateway's reply.", where, STAYS, stuck),
-        prose(REPAIR), NOT_YET)
+        _repair(facts) if is_heard else _sentences(
+            "The gateway has not been heard since. If it stays silent, have"
+            " its power and link checked. Otherwise the command is in its"
+            " inbox.", _repair(facts)), NOT_YET)
 
 
-def _unknown(facts: Facts, now: Situation) -> Story:
+def _unknown(facts: Facts, now: Situation, is_held: bool) -> Story:
     row, asked = facts.row, exact_time(facts.verdict_ms)
     unknown = "Not known. It may have run, or may still run."
     if row["has_reply"]:
@@ -199,18 +254,17 @@ def _unknown(facts: Facts, now: Situation) -> Story:
             join("Not known. At ", asked, " the gateway confirmed that the"
                  " command had reached its inbox. No reply has come."),
             f"The reply of its handler. {STAYS} No further verdict will come.",
-            _sentences(_lateness(facts, now), CHECK, prose(REPAIR)), BY_HAND)
+            _sentences(_lateness(facts, now), CHECK,
+                       not is_held and _repair(facts)), BY_HAND)
     if not row["sends"]:
         unknown = ("Not known. The server has no record of sending it. But a"
                    " restore can hide a send, or undo a cancel.")
     if facts.verdict == "asked":
-        _, causes, remedies = zip(*_obstacles(facts, now) or [("", "", "")])
         return Story(
             "It may have run. The gateway is being asked.", "warning", unknown,
-            _sentences("The gateway's verdict: the server asks it whether the"
-                       " command has arrived.", *causes),
-            _sentences(*remedies, "Wait for the verdict. If the command never"
-                       " arrived, it then becomes expired."), NOT_YET)
+            "The gateway's verdict: the server asks it whether the command has"
+            " arrived.", "Wait for the verdict. If the command never arrived,"
+            " it then becomes expired.", NOT_YET)
     if not row["sends"] and facts.may_expire:
         return Story(
             "It was probably never sent, and may still become expired.",

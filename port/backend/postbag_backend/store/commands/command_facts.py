@@ -10,8 +10,9 @@ from ..overview import Record
 from . import deadlines, doubts, unsent
 from .dispatch import MAY_LISTEN, PLACE, QUEUE
 
-GATEWAY = ("name", "may_listen", "contact_ms", "problems", "reported_ms")
-GATEWAYS = f"""SELECT name, {MAY_LISTEN}, contact_ms, problems,
+GATEWAY = ("name", "may_listen", "online", "contact_ms", "problems",
+           "reported_ms")
+GATEWAYS = f"""SELECT name, {MAY_LISTEN}, online, contact_ms, problems,
   (SELECT reported_ms FROM postbag_report WHERE gateway = g.number)
 FROM postbag_presence AS g WHERE name {{among}}"""
 SAME_KEY = f"""postbag_command AS c

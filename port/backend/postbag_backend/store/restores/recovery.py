@@ -165,6 +165,8 @@ def note_new_outbox(db: Database, name: str, outbox: str) -> None:
 def problems(db: Database) -> list[Alarm]:
     """A gateway shows no loss before it has been heard, so this warns."""
     with db.transaction(write=False):
+        if not db.run("SELECT 1 FROM postbag_resend LIMIT 1"):
+            return []  # Each page asks, so this saves it the other queries.
         query = (f"FROM postbag_resend AS r WHERE {IS_OPEN}"
                  f" AND NOT {IS_DISMISSED}")
         (count,), = db.run(f"SELECT count(*) {query}")
