@@ -1,43 +1,44 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Compare the times for `status` and the first fleet page with those of
-the last release. Of 50,000 invented gateways, 2,000 are away, and one drops
+"""Compare the CPU times for `status` and each kind of fleet page with those
+of the last release. Of 50,000 invented gateways, 2,000 are away, and one drops
 readings. Both releases read the same database in turns. The figures are
-medians.
+medians, and the target is a ratio of at most 1.05.
 
 A missed target is only printed.
-Exit code 1: the first page lacks the gateway that drops readings.
+Exit code 1: a page lacks what it should show.
 """
 import argparse
 import contextlib
-import statistics
-import subprocess
 import sys
 
 import backend
-from backend import ROOT, git_history, services
+import page_reader
+from backend import ROOT, services
+from page_reader import PACKAGE
 
-PACKAGE = ROOT / "port/backend"
 sys.path += [str(PACKAGE), str(ROOT / "tests/integration/backend")]
-import crowd  # noqa: E402
-from postbag_backend.cli.verbs import open_database  # noqa: E402
-from postbag_backend.store import schema  # noqa: E402
+import crowd
+import scene
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.store import schema
+from samples import health, message
 
 GATEWAYS, AWAY, LOSING = 50_000, 2000, "gw-140000"
-# For each line of input, this prints the seconds, and whether LOSING is shown.
-READER = f"""
-import sys, time
-from postbag_backend import report
-from postbag_backend.cli.verbs import open_database
-from postbag_backend.web import fleet_page
-db = open_database(sys.argv[1], False)
-for what in sys.stdin:
-    began = time.monotonic()
-    text = (fleet_page.render(db, dict()).text if what.strip() == "page"
-            else str(report.fleet(db, 50)))
-    db.close()
-    print(time.monotonic() - began, "{LOSING}" in text, flush=True)
-"""
+ID = "01a2f3c4-5d6e-7f80-9a1b-2c3d4e5f6012"
+# Each address, and a part of its page. All fleets are asked for the first two.
+PAGES = {
+    "status": LOSING, "/": LOSING, "/?show=away": "gw-1",
+    "/?q=gw-1234": "gw-1",
+    "/?q=disconnected": "gw-1", "/?q=nonsense": "Nothing was found",
+    f"/?q={ID}": "has arrived", "/?q=order": "Has it run",
+    "/gateway?name=shop": "id60", "/messages?gateway=shop": "id60",
+    "/messages?gateway=shop&text=sale": ID,
+    "/messages?gateway=shop&text=none": "does not mean",
+    f"/message?gateway=shop&id={ID}": "has arrived",
+    "/message?gateway=shop&id=none": "No record", "/commands": "unlock",
+    "/commands?gateway=shop": "unlock", "/command?id=order": "Has it run",
+    "/commands?gateway=shop&text=none": "Old commands"}
 # Each of these adds to the fleet that the earlier ones have left.
 FLEETS = {
     "plain": [],
@@ -46,7 +47,6 @@ FLEETS = {
     "all settings differ": ["UPDATE postbag_setting_state SET differs_ms = 1,"
                             " cause = 'waiting', reason = 'not answered'"],
     "also --max-silence": [
-        "INSERT INTO postbag_consumer(name) VALUES ('default')",
         "INSERT INTO postbag_silence VALUES ('default', 7200000)",
         "UPDATE postbag_gateway SET message_ms = {now}"],
     "also a broadcast, and 500 new boards": [
@@ -60,7 +60,14 @@ FLEETS = {
     "no gateway answers the broadcast": [
         "UPDATE postbag_gateway SET contact_ms = {now}",
         "UPDATE postbag_command SET sends = 4, first_sent_ms = {now} - 120000"
-        " WHERE state = 'waiting'"]}
+        " WHERE state = 'waiting'"],
+    "all have lost their session": [
+        "DELETE FROM postbag_setting_state", "DELETE FROM postbag_silence",
+        "DELETE FROM postbag_command WHERE state = 'waiting'",
+        "UPDATE postbag_gateway SET problems = 'sessions_lost'"
+        " WHERE problems = ''"],
+    "all are away": ["UPDATE postbag_gateway SET offline_ms = 1, problems = ''"
+                     " WHERE problems = 'sessions_lost'"]}
 
 
 def fill(place, warning):
@@ -75,42 +82,33 @@ def fill(place, warning):
                    " problems = CASE WHEN name = ? THEN 'limit_drops'"
                    " WHEN number > ? THEN 'inbox' ELSE '' END",
                    AWAY, LOSING, GATEWAYS - warning)
-
-
-def compare(readers, what, rounds):
-    times = new, old = [], []
-    for _ in range(rounds):
-        for reader, found in zip(readers, times):
-            print(what, file=reader.stdin, flush=True)
-            seconds, shown = reader.stdout.readline().split()
-            assert shown == "True"
-            found.append(float(seconds))
-    ratio = statistics.median(a / b for a, b in zip(new, old))
-    return (f"{statistics.median(new):.3f} s, against"
-            f" {statistics.median(old):.3f} s; ratio {ratio:.2f}, at most 1:"
-            f" {'met' if ratio <= 1 else 'MISSED'}")
+        scene.listen(db)
+        scene.store(db, health(gateway="shop"), message(
+            1, gateway="shop", subtopic="evt/sale", id=ID), *(
+                message(seq, gateway="shop") for seq in range(2, 61)))
+        with db.transaction():
+            db.run("INSERT INTO postbag_command(id, gateway, name, sends)"
+                   " VALUES ('order', 'shop', 'unlock', 1)")
 
 
 def measure(stack, name, args):
-    released = services.temporary_folder(stack)
-    git_history.extract(git_history.LAST, released, "port/backend")
-    server = None if name == "SQLite" else services.Postgresql(stack)
-    place = server.url() if server else f"{released}/fleet.db"
+    server = (None if name == "SQLite"
+              else services.Postgresql(stack, page_reader.SERIAL))
+    place = (server.url() if server
+             else f"{services.temporary_folder(stack)}/fleet.db")
     fill(place, args.warning)
     db = stack.enter_context(contextlib.closing(open_database(place, False)))
-    readers = [stack.enter_context(subprocess.Popen(
-        [sys.executable, "-Bc", READER, place], cwd=package, text=True,
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        for package in (PACKAGE, released)]
+    readers = page_reader.start(stack, place)
     for fleet, statements in FLEETS.items():
         with db.transaction():
             for statement in statements:
                 db.run(statement)
         if server:
             server.sql("VACUUM ANALYZE")
-        for what in "status", "page":
-            print(f"{name}, {fleet}, {what}:",
-                  compare(readers, what, args.rounds), flush=True)
+        for address in list(PAGES)[:2 if statements else None]:
+            result = page_reader.compare(readers, address, PAGES[address],
+                                         args.rounds)
+            print(f"{name}, {fleet}, {address}: {result}", flush=True)
 
 
 def main():
@@ -118,8 +116,9 @@ def main():
     parser.add_argument("--rounds", type=int, default=30)
     parser.add_argument("--warning", type=int, default=500,
                         help="gateways that have another warning")
+    parser.add_argument("--only", choices=backend.DATABASES)
     args = parser.parse_args()
-    for name in backend.DATABASES:
+    for name in [args.only] if args.only else backend.DATABASES:
         with contextlib.ExitStack() as stack:
             measure(stack, name, args)
 

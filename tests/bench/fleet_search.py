@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: MIT
 """Time each kind of page and search on PostgreSQL, with 50,000 invented
 gateways, five million messages and a million commands. The target for each is
-300 ms, or the time of the last release's first page in the same run. The
-figures are medians. It needs 5 GB of disk.
+at most 1.05 times the CPU time of the last release in the same run. The
+figures are medians. It needs 5 GB of disk, or a tenth of that and of the rows
+with SMALL=1 in the environment.
 
 A missed target is only printed.
 Exit code 1: a page lacks what it should show.
@@ -11,23 +12,25 @@ Exit code 1: a page lacks what it should show.
 import argparse
 import contextlib
 import hashlib
-import statistics
-import subprocess
+import os
 import sys
 import time
 import uuid
 
 import backend  # noqa: F401
-from backend import ROOT, git_history, services
+import page_reader
+from backend import ROOT, services
+from page_reader import PACKAGE
 
-PACKAGE = ROOT / "port/backend"
 sys.path += [str(PACKAGE), str(ROOT / "tests/integration/backend")]
-import crowd  # noqa: E402
-from postbag_backend.cli.verbs import open_database  # noqa: E402
-from postbag_backend.store import message_index, schema  # noqa: E402
+import crowd
+from postbag_backend.cli.verbs import open_database
+from postbag_backend.store import message_index, schema
 
 GATEWAYS, MESSAGES, COMMANDS = 50_000, 5_000_000, 1_000_000
-TARGET_S = 0.3
+if os.environ.get("SMALL"):
+    MESSAGES, COMMANDS = 500_000, 235_000
+LAST = MESSAGES // 10 - 5000  # one of BUSY's last messages
 BUSY, USUAL = "gw-100001", "gw-100500"
 START_S = 1_790_000_000  # The messages follow each other by a second.
 # BUSY has sent the first tenth of the messages, and then fallen silent.
@@ -68,24 +71,6 @@ UPDATE postbag_gateway SET away_after_ms = CASE WHEN mod(number, 100) = 0
   THEN 1 ELSE 1000000000 END, message_ms = contact_ms;
 INSERT INTO postbag_worker(id, consumer, host, version, started_ms,
   heartbeat_ms) VALUES ('w', 'default', 'h', '0', 0, 9000000000000)"""
-# For each line of input, this prints the seconds, and if the text is there.
-READER = """
-import sys, time
-from urllib.parse import parse_qsl
-from postbag_backend.cli.verbs import open_database
-from postbag_backend.counters import Counters
-from postbag_backend.web.site import WorkerSite
-site = WorkerSite(open_database(sys.argv[1], False), 1, "default", Counters(),
-                  lambda: True)
-for line in sys.stdin:
-    address, _, text = line.strip().partition(" ")
-    began = time.monotonic()
-    while address:  # follows a redirection
-        path, _, query = address.lstrip(".").partition("?")
-        page = site(path, dict(parse_qsl(query)))
-        address = getattr(page, "location", None)
-    print(time.monotonic() - began, text in page.text, flush=True)
-"""
 
 
 def message_id(number):
@@ -110,9 +95,9 @@ PAGES = {
     f"/messages?gateway={USUAL}": "data/level",
     f"/messages?gateway={USUAL}&text=sale": "evt/sale",
     f"/messages?gateway={BUSY}&list=stored&before=1000": str(message_id(999)),
-    f"/messages?gateway={BUSY}&text=nonsense": "Search further",
-    f"/messages?gateway={BUSY}&from={minute(495_000)}"
-    f"&until={minute(495_000)}": str(message_id(495_000)),
+    f"/messages?gateway={BUSY}&text=nonsense": "This has searched",
+    f"/messages?gateway={BUSY}&from={minute(LAST)}"
+    f"&until={minute(LAST)}": str(message_id(LAST)),
     f"/messages?gateway={BUSY}&by=arrival&from={minute(600)}"
     f"&until={minute(600)}": str(message_id(600)),
     f"/message?gateway={BUSY}&id={message_id(1)}": "has arrived",
@@ -135,27 +120,11 @@ def fill(server):
         db.run_verbatim("VACUUM ANALYZE")
 
 
-def ask(reader, address, text):
-    print(address, text, file=reader.stdin, flush=True)
-    seconds, is_shown = reader.stdout.readline().split()
-    assert is_shown == "True", f"{address} lacks {text}"
-    return float(seconds)
-
-
 def measure(stack, url, rounds):
-    released = services.temporary_folder(stack)
-    git_history.extract(git_history.LAST, released, "port/backend")
-    new, old = (stack.enter_context(subprocess.Popen(
-        [sys.executable, "-Bc", READER, url], cwd=package, text=True,
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-        for package in (PACKAGE, released))
+    readers = page_reader.start(stack, url)
     for address, text in PAGES.items():
-        own, first = map(statistics.median, zip(*(
-            (ask(new, address, text), ask(old, "/", "gw-1"))
-            for _ in range(rounds))))
-        print(f"{address}: {own * 1000:.0f} ms, against {first * 1000:.0f} ms:"
-              f" {'met' if own <= max(TARGET_S, first) else 'MISSED'}",
-              flush=True)
+        result = page_reader.compare(readers, address, text, rounds)
+        print(f"{address}: {result}", flush=True)
 
 
 def main():
@@ -164,7 +133,7 @@ def main():
     args = parser.parse_args()
     with contextlib.ExitStack() as stack:
         server = services.Postgresql(stack, "--fsync=off",
-                                     "--max_wal_size=4GB")
+                                     "--max_wal_size=4GB", page_reader.SERIAL)
         fill(server)
         measure(stack, server.url(), args.rounds)
 
