@@ -41,6 +41,15 @@ def quoted(text):
     return re.findall(r"`([^`]+)`", text)
 
 
+def bundle_options():
+    """Returns the options that the guide lists for bundles.  Each has its
+    value with and without bundles, which is None if it is unset."""
+    _, *rows = table(read("docs/guides/cellular.md"), "Option")
+    return {quoted(name)[0]: tuple(next(iter(quoted(value)), None)
+                                   for value in values)
+            for name, *values in rows}
+
+
 def files(*suffixes, folder="."):
     """Yields the paths of the files under `folder` that have one of these
     suffixes, relative to the repository's root.  Skips build output and hidden

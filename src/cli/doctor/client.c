@@ -78,9 +78,12 @@ static int on_arrived(
     struct postbag_transport *t = c->transport;
 
     (void)generation;
-    if (c->awaited != NULL && f->payload_len > 0 &&
-        memmem(f->payload, f->payload_len, c->awaited, strlen(c->awaited)))
+    if (c->awaited != NULL && (c->seen & ARRIVED) == 0 && f->payload_len > 0 &&
+        memmem(f->payload, f->payload_len, c->awaited, strlen(c->awaited))) {
+        (void)snprintf(c->arrival, sizeof(c->arrival), "%.*s",
+            (int)f->payload_len, (const char *)f->payload);
         note(c, ARRIVED);
+    }
     return t->ops->arrived_qos(t) == 0 || t->ops->withhold_puback(t)
                ? POSTBAG_OK
                : POSTBAG_ESTATE;

@@ -23,6 +23,8 @@ struct client {
     struct postbag_link link; /* valid once connected */
     char error[280];          /* why the last call failed */
     const char *stall;        /* why an attempt stalled, or NULL */
+    /* The start of the awaited message's payload, once client_await has returned 1. */
+    char arrival[1024];
 
     struct postbag_transport *transport;
     struct postbag_transport_events events;

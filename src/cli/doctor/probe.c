@@ -2,6 +2,7 @@
 /* See probe.h. */
 #include "doctor/probe.h"
 
+#include <sqlite3.h>
 #include <string.h>
 
 #include "config/forward_check.h"
@@ -130,9 +131,48 @@ static int publish_question(struct probe *p, const char *topic)
 
     (void)snprintf(text, sizeof(text),
         "{\"source\":\"/postbag/doctor\",\"stream\":\"%s\",\"nonce\":\"%s\","
-        "\"floor\":0,\"ask\":[[1,1]]}",
-        p->nonce, p->nonce);
+        "\"floor\":0,\"ask\":[[1,1]]%s}",
+        p->nonce, p->nonce,
+        is_set(p->config->engine.bundle_topic) ? ",\"bundles\":1" : "");
     return publish_text(p, topic, text);
+}
+
+/* Whether this answer says that the back end reads bundles.  SQLite parses the JSON,
+ * and fails the query if that is malformed. */
+static int offers_bundles(const char *answer)
+{
+    sqlite3 *db = NULL;
+    sqlite3_stmt *s = NULL;
+
+    if (sqlite3_open(":memory:", &db) == SQLITE_OK)
+        (void)sqlite3_prepare_v2(db,
+            "SELECT 1 WHERE json_type(?1, '$.bundles') = 'integer'"
+            " AND json_extract(?1, '$.bundles') > 0",
+            -1, &s, NULL);
+    int offers = s != NULL &&
+                 sqlite3_bind_text(s, 1, answer, -1, NULL) == SQLITE_OK &&
+                 sqlite3_step(s) == SQLITE_ROW;
+    (void)sqlite3_finalize(s);
+    (void)sqlite3_close(db);
+    return offers;
+}
+
+static void note_answer(struct probe *p)
+{
+    const struct postbag_config *e = &p->config->engine;
+    enum label label = LABEL_OK;
+    const char *remark = "";
+
+    if (is_set(e->bundle_topic) && offers_bundles(p->client.arrival)) {
+        p->steps->has_bundles = 1;
+        remark = ", and reads bundles";
+    } else if (is_set(e->bundle_topic)) {
+        label = LABEL_WARN;
+        remark = ", but reads no bundles, so bulk needs more bytes; they need "
+                 "postbag-backend 0.14.0 or later in every worker";
+    }
+    steps_set(p->steps, STEP_RECEIPT, label, "the back end answers on %s%s",
+        e->receipt_topic, remark);
 }
 
 /* Returns 1 if the broker's ACL forbids reading the topic for receipt answers.
@@ -165,8 +205,7 @@ static int ask_back_end(struct probe *p, const char *ask, int *reason)
         if (*reason == REASON_NO_SUBSCRIBERS && i >= UNHEARD_QUESTIONS)
             return 0;
         if (client_await(&p->client, ANSWER_MS) == 1) {
-            steps_set(p->steps, STEP_RECEIPT, LABEL_OK,
-                "the back end answers on %s", p->config->engine.receipt_topic);
+            note_answer(p);
             return 1;
         }
     }

@@ -32,6 +32,8 @@ struct steps {
         enum label label;
         char text[900];
     } results[STEP_COUNT];
+    /* The configuration has bundles, and the back end says that it reads them. */
+    int has_bundles;
 };
 
 __attribute__((format(printf, 4, 5))) void steps_set(

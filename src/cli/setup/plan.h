@@ -46,6 +46,8 @@ struct plan {
     } owner;
     enum init init;
     int is_fleet, is_metered, has_receipts, is_remote;
+    /* Until the test of the back end has decided, this says what it is to try. */
+    int has_bundles;
     /* Where a fleet's devices get their names. */
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;

@@ -12,6 +12,7 @@ import socket
 import sqlite3
 import subprocess
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 
@@ -144,6 +145,64 @@ class Setup(EndToEnd):
         self.assertNotIn("/receipts/", self.mosquitto.err()[logged:])
         self.assertIn("safe only as far as the broker", result.out)
         self.assertNotIn("receipt", self.steps())
+
+    def test_metered_setup_writes_bundles_if_the_back_end_reads_them(self):
+        self.start_broker()
+        self.start_back_end()
+        for flags in [], ["--receipts"]:
+            self.ini = self.path(f"{flags}.ini")
+            result = self.setup("--metered", *flags)
+            self.assertEqual((result.returncode, result.stderr), (OK, b""))
+            self.assertIn("Other subscribers will not see", result.out)
+            self.assertIn("\nbundle_topic = gw/client/bundle\n",
+                          Path(self.ini).read_text("utf-8"))
+        self.assertEqual(self.steps(), dict.fromkeys(ALL_STEPS, "ok"))
+
+    def start_mock_server(self, members):
+        """Mocks another server, which adds `members` to each answer."""
+        def answer(message):
+            question = json.loads(message.payload)
+            server.publish("gw/client/receipts/answer", json.dumps({
+                "stream": question["stream"], "nonce": question["nonce"],
+                "have": [], **members}))
+
+        def serve():
+            while not is_over.is_set():
+                server.pump(0.1)
+
+        is_over = threading.Event()
+        server = mqtt5.Client(self.mosquitto.port, "mock",
+                              "gw/+/receipts/ask", answer)
+        thread = threading.Thread(target=serve)
+        thread.start()
+        for step in server.close, thread.join, is_over.set:
+            self.addCleanup(step)
+
+    def test_metered_setup_writes_no_bundles_unless_the_answer_has_them(self):
+        self.start_broker()
+        members = {}
+        self.start_mock_server(members)
+        self.setup("--metered", "--receipts", "--offline")
+        usual = Path(self.ini).read_text("utf-8")
+        for i, more in enumerate(({}, {"bundles": 0}, {"bundles": "1"},
+                                  {"bundles": None, "x": {"bundles": 1}})):
+            with self.subTest(more):
+                members.update(more)
+                self.ini = self.path(f"{i}.ini")
+                result = self.setup("--metered", "--receipts")
+                self.assertEqual(result.returncode, OK, result.err)
+                self.assertIn("reads no bundles", result.out)
+                self.assertNotIn("Other subscribers", result.out)
+                written = Path(self.ini).read_text("utf-8")
+                # The limit depends on the disk's free space.
+                self.assertEqual(*(re.sub(r"max_bytes = .*", "", each)
+                                   for each in (written, usual)))
+
+    def test_doctor_warns_if_the_back_end_reads_no_bundles(self):
+        self.start_broker()
+        self.start_mock_server({})
+        self.configure("--metered", "--remote")
+        self.assertEqual(self.steps()["receipt"], "warning")
 
     def setup_with_mock(self, *settings, flags=()):
         mock = rig.FakeBroker(self.folder, *settings)

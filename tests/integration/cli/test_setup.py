@@ -117,11 +117,38 @@ class File(SetupCase):
 
     def test_setup_lets_bulk_leave_faster_only_with_receipts(self):
         for flags, rate in (([], "100"), (["--receipts"], "500"),
-                            (["--remote", "--metered"], "500")):
+                            (["--receipts", "--metered"], "500")):
             with self.subTest(flags=flags):
                 self.ini = self.path(f"{len(flags)}.ini")
                 self.setup("--name", "gw1", *flags)
                 self.assertEqual(options(self.text())["bulk_rate"], rate)
+
+    def test_offline_setup_writes_bundles_only_if_metered_and_remote(self):
+        for flags in (["--metered"], ["--metered", "--receipts"], ["--remote"],
+                      ["--metered", "--remote"]):
+            with self.subTest(flags):
+                self.ini = self.path(f"{flags}.ini")
+                out = self.setup("--name", "gw1", *flags)
+                written = options(self.text())
+                has_bundles = flags == ["--metered", "--remote"]
+                self.assertEqual(written.get("bundle_topic"),
+                                 "gw/gw1/bundle" if has_bundles else None)
+                self.assertEqual("receipt_window" in written, has_bundles)
+                self.assertEqual("Other subscribers" in out, has_bundles)
+                self.assertNotIn("key_order", written)
+
+    def test_cellular_guide_has_the_options_that_bundles_change(self):
+        files = []
+        for mode in "--remote", "--receipts":
+            self.ini = self.path(f"{mode}.ini")
+            self.setup("--name", "NAME", "--metered", mode)
+            files.append(options(self.text()))
+        for name in "keep_s", "topic_prefixes", "filter":  # of --remote
+            for file in files:
+                file.pop(name, None)
+        self.assertEqual(pages.bundle_options(), {
+            name: (files[0].get(name), files[1].get(name))
+            for name, _ in files[0].items() ^ files[1].items()})
 
     def test_openwrt_and_production_files_differ_in_only_five_options(self):
         ours, usual = (options(pages.read(f"port/dist/{name}.ini")).items()
