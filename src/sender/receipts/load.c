@@ -59,12 +59,13 @@ static uint32_t stored_chain(const struct receipts *r, const struct row *row)
 }
 
 /* A relay that runs only briefly must also give up a row that holds up its key.  So an owed
- * row starts as exhausted if its stored attempts, which include its delivery, are used up. */
+ * row starts as exhausted if its stored attempts are used up.  They include its failures
+ * before the delivery, and the delivery itself, which alone must not use them up. */
 static uint16_t stored_resends(const struct receipts *r, int64_t seq)
 {
     uint32_t most = max_attempts_of(r->ctx->config->max_attempts);
 
-    return postbag__receipt_attempts(&r->ctx->dest, seq) > most
+    return postbag__receipt_attempts(&r->ctx->dest, seq) > most + INT64_C(1)
                ? (uint16_t)lesser(most, UINT16_MAX)
                : 0;
 }

@@ -349,6 +349,29 @@ CASE(test_resend_behind_a_predecessor_leaves_the_only_attempt)
     assert_string_equal(stored(), "a b");
 }
 
+CASE(test_refusal_before_a_restart_leaves_a_lost_message_its_resend)
+{
+    b->r.options.max_attempts = 1;
+    bench_up(b);
+    /* After so many refusals, messages wait instead of becoming dead. */
+    b->r.out->reason = 0x80;
+    relay_put(&b->r, "other", 101);
+    relay_run_ms(&b->r, 100);
+    consumer.loses_payload = "a";
+    put(b, "a");
+    relay_run_ms(&b->r, 5000);
+    b->r.out->reason = 0;
+    while (
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held WHERE key = 'k'"
+                            " AND state <> 'dead'") > 0)
+        relay_run_ms(&b->r, 1000);
+    next_relay(b);
+    b->r.options.max_attempts = 1;
+    consumer.loses_payload = NULL;
+    serve_s(bench_up(b), 30);
+    assert_int_equal(count_of("got WHERE payload = 'a'"), 1);
+}
+
 CASE(test_waiting_messages_do_not_stop_other_keys)
 {
     b->r.options.receipt_window = 100;
