@@ -46,6 +46,12 @@ int acl_denies(const struct world *w, const struct message *m)
     return (w->acl.denied >> (model_topic(w, m) & 3) & 1) != 0;
 }
 
+int acl_denies_packet(const struct world *w, const struct message *m)
+{
+    return w->broker.form == FORM_BUNDLE ? (w->acl.denied & 1) != 0
+                                         : acl_denies(w, m);
+}
+
 int acl_ends_connections(const struct world *w)
 {
     return w->acl.denial_mode != ACL_REFUSES &&

@@ -53,6 +53,8 @@ void acl_inject(struct world *w, enum sim_event fault);
 void acl_step(struct world *w);
 void acl_correct(struct world *w);
 int acl_denies(const struct world *w, const struct message *m);
+/* The same for the packet that is carrying m.  A bundle counts as the first topic. */
+int acl_denies_packet(const struct world *w, const struct message *m);
 int acl_ends_connections(const struct world *w);
 /* Returns 1 if a send of m may be a probe. On a nearly full disk, the relay may
  * pick a probe from far ahead in the log, and send that message again when its turn

@@ -37,6 +37,8 @@ struct backend {
     struct queued queue[BACKEND_QUEUE];
     int count;
     int64_t away_until_us;
+    /* The last connection on which an answer said that predecessors are checked. */
+    uint64_t ordered_connection;
     char streams[BACKEND_STREAMS][33];
     unsigned stream_count;
     /* The messages that the back end has received. Bit i of got[seq] is set if the

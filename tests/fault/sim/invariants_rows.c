@@ -16,7 +16,7 @@ static int number_of(const struct world *w, const struct message *m)
 void S5_same_bytes(
     struct world *w, const struct message *m, uint64_t message_hash)
 {
-    uint64_t before = m->hashes[w->broker.is_batch];
+    uint64_t before = m->hashes[w->broker.form];
 
     if (before != 0 && before != message_hash)
         violation(w, "S5_same_bytes", "m%d differs from what was sent before",
@@ -75,16 +75,22 @@ static int lets_go(struct world *w, struct message *m)
 
 /* Returns 1 if m may be sent before the PUBACK of `older`, which has the same key.
  * That is allowed if the two messages are in one batch, or are pipelined on the
- * same connection and topic. */
+ * same connection and topic.  Without key_order, only bundles may be pipelined, and only
+ * if they have no TTL and the back end has said on this connection that it keeps order. */
 static int may_follow(
     struct world *w, const struct message *older, const struct message *m)
 {
+    int is_bundled = w->broker.form == FORM_BUNDLE;
+    int is_restored = is_bundled && older->ttl_ms == 0 && m->ttl_ms == 0 &&
+                      w->backend.ordered_connection == w->broker.connection;
+
     if (older->coalesce != 0 || m->coalesce != 0 ||
-        model_topic(w, older) != model_topic(w, m))
+        is_bundled != (older->form == FORM_BUNDLE) ||
+        (!is_bundled && model_topic(w, older) != model_topic(w, m)))
         return 0;
     if (older->packet == w->broker.packet)
         return 1;
-    if (w->p.config.key_order == NULL ||
+    if ((w->p.config.key_order == NULL && !is_restored) ||
         older->connection != w->broker.connection)
         return 0;
     count_event(w, PIPELINED);

@@ -99,6 +99,7 @@
     X(PIPELINED, "two messages of a key were in flight") \
     X(BATCHED, "a batch was sent") \
     X(BATCH_FAILED, "a batch was refused, or got no PUBACK") \
+    X(BUNDLED, "a bundle was sent") \
     X(DENIED, "the ACL denied a packet with a PUBACK") \
     X(DENIED_AND_HUNG_UP, "it did so, and the broker hung up") \
     X(DENIED_BY_DISCONNECT, "the ACL denied a packet with a DISCONNECT") \

@@ -18,6 +18,8 @@ struct world;
 enum { MODEL_TXNS = 2048, MODEL_MESSAGES = 2048, MODEL_COMMANDS = 128 };
 enum { LANES = 4, MODEL_ATTEMPTS = 12 };
 
+enum packet_form { FORM_SINGLE, FORM_BATCH, FORM_BUNDLE, FORMS };
+
 enum outcome {
     OPEN,    /* the transaction has not ended */
     UNKNOWN, /* the result of COMMIT was lost, or was an I/O error */
@@ -64,9 +66,9 @@ struct message {
     int is_refused_permanently;
     int is_poison;
     int is_denied; /* The ACL denied it when it last reached the broker. */
-    /* Hashes of the last send, to check that a resend has the same content. Index 0
-     * is for a send alone, and index 1 for a send in a batch. */
-    uint64_t hashes[2];
+    /* Hashes of the last send, to check that a resend has the same content. */
+    uint64_t hashes[FORMS];
+    enum packet_form form; /* of the last send */
     /* Identify the connection and the packet in which the message was last sent. */
     uint64_t connection, packet;
     /* 1 for the first message that reached the broker, 2 for the second, and so on.

@@ -26,7 +26,7 @@ const struct scenario *const torture_scenarios[] = {&scenario_texts,
     &scenario_inspect, &scenario_resend, &scenario_vacuum, &scenario_prepare,
     &scenario_prepare_new, &scenario_salvage, &scenario_backlog,
     &scenario_consumers, &scenario_resume, &scenario_schema, &scenario_receipts,
-    &scenario_receipts_batched, &scenario_batches, &scenario_receipts_off,
-    &scenario_receipts_narrowed, &scenario_command_forms,
-    &scenario_kept_replies, &scenario_feedback_loop, &scenario_jobs,
-    &scenario_purge_short, &scenario_init_dropped, NULL};
+    &scenario_receipts_batched, &scenario_receipts_bundled, &scenario_batches,
+    &scenario_receipts_off, &scenario_receipts_narrowed,
+    &scenario_command_forms, &scenario_kept_replies, &scenario_feedback_loop,
+    &scenario_jobs, &scenario_purge_short, &scenario_init_dropped, NULL};

@@ -21,7 +21,8 @@ extern const struct scenario scenario_open, scenario_open_bare, scenario_relay,
 extern const struct scenario scenario_relay_upkeep, scenario_versions;
 /* scenarios_receipts.c */
 extern const struct scenario scenario_receipts, scenario_receipts_batched,
-    scenario_batches, scenario_receipts_off, scenario_receipts_narrowed;
+    scenario_receipts_bundled, scenario_batches, scenario_receipts_off,
+    scenario_receipts_narrowed;
 /* scenarios_requests.c */
 extern const struct scenario scenario_command_forms, scenario_kept_replies,
     scenario_feedback_loop, scenario_jobs;

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bundle_reader.h"
 #include "fixture.h"
 
 enum { ROUND_MS = 500, SEQS = 32, TEXT = 16384, STREAM_AND_NONCE = 70 };
@@ -20,6 +21,7 @@ enum { ROUND_MS = 500, SEQS = 32, TEXT = 16384, STREAM_AND_NONCE = 70 };
 struct variant {
     const char *receipt_topics; /* NULL switches receipts off */
     uint32_t batch_max;
+    const char *bundle_topic;
     unsigned mqtt_version;
     int rounds;
     /* An SQL query that checks the scenario's result. It must return 1 if no fault
@@ -95,6 +97,21 @@ static void pass_on_events(
     }
 }
 
+static void pass_on_rows(struct torture *t, const struct fake_sent *packet)
+{
+    static struct bundle_reader reader;
+    struct bundle_row row;
+
+    for (bundle_open(&reader, packet->frame); bundle_next(&reader, &row);) {
+        struct fake_sent s = *packet;
+
+        (void)snprintf(s.topic, sizeof(s.topic), "%s", row.frame.topic);
+        (void)snprintf(s.id, sizeof(s.id), "%s", row.properties[0].value);
+        s.seq = reader.seq;
+        pass_on(t, &s);
+    }
+}
+
 static void on_send(void *ctx, const struct fake_sent *s)
 {
     static char text[TEXT];
@@ -106,10 +123,13 @@ static void on_send(void *ctx, const struct fake_sent *s)
         return;
     (void)snprintf(text, TEXT, "%.*s", (int)s->payload_len,
         (const char *)s->frame->payload);
-    remote.batches += is_deflated || (s->seq == 0 && text[0] == '[');
+    remote.batches +=
+        is_deflated || is_bundle(s->frame) || (s->seq == 0 && text[0] == '[');
     if (strcmp(s->topic, "r/ask") == 0)
         (void)snprintf(
             remote.question, sizeof(remote.question), "%.500s", text);
+    else if (is_bundle(s->frame))
+        pass_on_rows(t, s);
     else if (s->seq != 0)
         pass_on(t, s);
     else
@@ -124,7 +144,7 @@ static void answer(struct torture *t)
 
     if (remote.question[0] == '\0' || !t->out->is_up)
         return;
-    len = (size_t)snprintf(text, TEXT, "{%.*s,\"have\":[[0,0]",
+    len = (size_t)snprintf(text, TEXT, "{%.*s,\"bundles\":2,\"have\":[[0,0]",
         STREAM_AND_NONCE, strstr(remote.question, "\"stream\""));
     for (size_t i = 0; i < t->sent_count; i++)
         len += (size_t)snprintf(text + len, TEXT - len, ",[%lld,%lld]",
@@ -160,6 +180,7 @@ static void open_relay(struct torture *t, const struct variant *v)
     t->config.receipt_s = 1;
     t->config.max_attempts = 2;
     t->config.batch_max = v->batch_max;
+    t->config.bundle_topic = v->bundle_topic;
     if (v->batch_max > 0) {
         t->config.key_order = "pipelined";
         t->config.compress = v->mqtt_version == 5 ? "deflate" : "none";
@@ -236,6 +257,9 @@ SCENARIO(receipts, set_up, .receipt_topics = "#", .mqtt_version = 5,
     .rounds = 24, .outcome = lapsed);
 SCENARIO(receipts_batched, set_up, .receipt_topics = "#", .batch_max = 4,
     .mqtt_version = 4, .rounds = 24, .outcome = lapsed);
+SCENARIO(receipts_bundled, set_up, .receipt_topics = "#", .batch_max = 4,
+    .bundle_topic = "once/bundle", .mqtt_version = 4, .rounds = 24,
+    .outcome = lapsed);
 
 /* Makes the broker refuse a batch, and also refuse its messages when they are
  * resent one by one. */
