@@ -6,6 +6,7 @@
 # - Half of the seeds that start with receipts use postbag-backend, and the others
 #   use the example back end.  For half of the relays, the proxy adds pauses to the
 #   answers.  The even seeds keep their messages for a week.
+# - Three in five of the seeds with postbag-backend send bundles.
 # - One seed in four starts from the file of `setup --remote`, with postbag-backend.
 # - About a third of the seeds run on an emulated SD card, beside an application
 #   that commits five times a second.  They fail if its commits wait longer than

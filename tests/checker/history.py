@@ -85,6 +85,7 @@ class Send:
     payload: bytes | None = None  # None if it was wrapped in a JSON envelope
     replay: bool = False
     batched: bool = False
+    bundled: bool = False  # a bundle is a batch too
     # Whether the message needs a receipt, or None if that is unknown.
     receipt: bool | None = False
     # What the checker's proxy did with the PUBLISH:

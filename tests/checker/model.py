@@ -576,6 +576,16 @@ def groups(messages, name_of):
     return found.values()
 
 
+def was_put_back_in_order(view, message, newer):
+    """A bundle may overtake a refused one on its way to the broker, if the
+    back end does not store it first."""
+    own, later = view.commit(message), view.commit(newer)
+    return (not message.ttl_ms and view.trail.sent(newer)[0].bundled
+            and any(send.bundled and send.fate == "refused"
+                    for send in view.trail.sent(message))
+            and not (own and later and later.number < own.number))
+
+
 @rule(3, "a key's messages left out of order")
 def out_of_order(view):
     trail = view.trail
@@ -595,6 +605,7 @@ def out_of_order(view):
             if first[message] <= first[newer]:
                 newer = message
             elif not (trail.ever("key_order") and view.had(message, "refused")
+                      or was_put_back_in_order(view, message, newer)
                       or view.has_lost_successor(message)
                       or any(first[newer] - RESTORE_NOTICE_S < at
                              and message.rewound for at in trail.rewinds)):

@@ -39,6 +39,8 @@ OPTIONS = (
     Option("checkpoint_frames", .1, (16, 1000)),
     Option("outage_retry_ms", .2, (20, 100)),
 )
+# Only postbag-backend reads bundles, so plan.py chooses this option.
+BUNDLES = Option("bundle_topic", .6, ("gw/bundle",), needs="batch_max")
 # Short timers, so that the run for one seed takes only seconds.
 TIMERS = {"retry_base_ms": 50, "retry_cap_ms": 400, "reconnect_base_ms": 50,
           "reconnect_cap_ms": 200, "stable_ms": 100, "poll_ms": 1000,
@@ -77,7 +79,8 @@ def changed(options, changes):
 
 
 def effective(options):
-    needs = {option.name: option.needs for option in OPTIONS if option.needs}
+    needs = {option.name: option.needs for option in (*OPTIONS, BUNDLES)
+             if option.needs}
     return {name: value for name, value in options.items()
             if name not in needs or needs[name] in options}
 
