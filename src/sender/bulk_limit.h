@@ -49,6 +49,12 @@ void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us);
 void postbag__bulk_limit_update(
     struct bulk_limit *b, const struct slot *slot, int64_t now_us);
 
+/* Returns the size of packet that a bundle aims at, so that two or three are in flight. */
+static inline uint32_t bulk_limit_bundle(const struct bulk_limit *b)
+{
+    return b->bytes / 5 * 2;
+}
+
 static inline void bulk_limit_take(
     struct bulk_limit *b, uint32_t packet, uint32_t path_ms)
 {

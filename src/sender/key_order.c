@@ -4,17 +4,22 @@
 
 #include <stddef.h>
 
-#include "base/hash.h"
+#include "base/lesser.h"
 #include "outbox/outbox_store.h"
 
-/* The broker expires a bundle as a whole, so only rows with the same TTL share one.  They
- * name no predecessor, and neither does a row with an empty key. */
+/* The broker expires a bundle as a whole, so only rows whose TTLs agree in their four
+ * highest bits share one.  They name no predecessor, and neither does a row with an empty
+ * key. */
 static uint32_t topic_in_bundle(const struct row *row)
 {
-    if (row->ttl_ms <= 0 && (row->key == NULL || row->key[0] != '\0'))
+    int64_t digits = greater(row->ttl_ms, 0);
+    uint32_t shifts = 0;
+
+    if (digits == 0 && (row->key == NULL || row->key[0] != '\0'))
         return TOPIC_BUNDLE;
-    return (uint32_t)hash_bytes(HASH_START, &row->ttl_ms, sizeof(row->ttl_ms)) |
-           UINT32_C(1) << 31;
+    for (; digits >= 16; digits >>= 1)
+        shifts++;
+    return TOPIC_BUNDLE + 1 + 16 * shifts + (uint32_t)digits;
 }
 
 void postbag__key_note_topic(struct entry *e, const struct row *row)

@@ -44,22 +44,28 @@ static int may_batch(const struct envelope *e, const struct row *row)
     return has_batches(e, row->topic);
 }
 
-static int is_below(const char *topic, const char *parent, size_t len)
+/* Is the topic the first `len` bytes of `parent`, or below them? */
+static int is_within_topic(const char *topic, const char *parent, size_t len)
 {
-    return strncmp(topic, parent, len) == 0 && topic[len] == '/';
+    return strncmp(topic, parent, len) == 0 &&
+           (topic[len] == '/' || topic[len] == '\0');
 }
 
 /* The back end refuses a whole bundle for one topic that is foreign or has a meaning in
  * the protocol. */
 static int is_data_topic(const struct postbag_config *c, const char *topic)
 {
-    size_t len = (size_t)(strrchr(c->bundle_topic, '/') - c->bundle_topic);
+    static const char *const reserved[] = {"receipts", "cmd", "postbag/do"};
+    size_t len = (size_t)(strrchr(c->bundle_topic, '/') + 1 - c->bundle_topic);
 
-    return is_below(topic, c->bundle_topic, len) &&
-           !postbag__filters_match(
-               "health,receipts/#,cmd/#,postbag/do/#", topic + len + 1) &&
+    if (strncmp(topic, c->bundle_topic, len) != 0)
+        return 0;
+    for (size_t i = 0; i < sizeof(reserved) / sizeof(*reserved); i++)
+        if (is_within_topic(topic + len, reserved[i], strlen(reserved[i])))
+            return 0;
+    return strcmp(topic + len, "health") != 0 &&
            strcmp(topic, c->health_topic) != 0 &&
-           !is_below(topic, c->receipt_topic, strlen(c->receipt_topic));
+           !is_within_topic(topic, c->receipt_topic, strlen(c->receipt_topic));
 }
 
 int postbag__envelope_may_bundle(

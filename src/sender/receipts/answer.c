@@ -53,6 +53,7 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
     postbag__unconfirmed_add(
         &r->list, &(struct receipt){.seq = slot->seq,
                       .due_us = now_us + interval_us(r),
+                      .bytes = slot->bytes,
                       .weight = weight_of(r, slot->bytes),
                       .chain = chain,
                       .lane = slot->lane,

@@ -75,6 +75,7 @@ static int add_stored(struct receipts *r, const struct row *row, int is_owed)
     uint32_t chain = stored_chain(r, row);
     const struct receipt entry = {.seq = row->seq,
         .asked_us = assume_asked_us(r, row),
+        .bytes = postbag__row_bytes(row),
         .weight = weight_of(r, postbag__row_bytes(row)),
         .chain = chain,
         .resends = is_owed && chain != 0 ? stored_resends(r, row->seq) : 0,
@@ -165,7 +166,6 @@ int postbag__receipts_load(struct receipts *r)
 {
     int64_t confirmed[POSTBAG__LANES] = {0};
     struct limits limits = {0};
-    uint32_t unit;
     int is_in_use;
     int err;
 
@@ -179,12 +179,12 @@ int postbag__receipts_load(struct receipts *r)
         return postbag__receipts_switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
     /* Each unconfirmed row takes 1 + size / unit_bytes places in the receipt window.
-     * Choose unit_bytes so that the full windows of all lanes together hold no more
+     * Choose unit_bytes so that the first windows of all lanes together hold no more
      * than max_bytes. */
-    unit =
-        limits.max_bytes / POSTBAG__LANES / r->ctx->config->receipt_window + 1;
+    r->lane_bytes =
+        limits.max_bytes != 0 ? limits.max_bytes / POSTBAG__LANES : UINT32_MAX;
     r->unit_bytes =
-        limits.max_bytes != 0 && unit < UNIT_BYTES ? unit : UNIT_BYTES;
+        (uint32_t)lesser(r->lane_bytes / first_window(r) + 1, UNIT_BYTES);
     if (err == POSTBAG_OK)
         err = load_list(r, confirmed);
     if (err == POSTBAG_OK)

@@ -24,11 +24,11 @@ static inline int is_overdue(const struct receipts *r, int64_t now_us)
            postbag__link_may_send(r->ctx->link) && !r->pauses->may_be_paused;
 }
 
-static inline uint32_t weight_of(const struct receipts *r, uint32_t bytes)
+static inline uint16_t weight_of(const struct receipts *r, uint32_t bytes)
 {
     uint32_t weight = 1 + bytes / r->unit_bytes;
 
-    return (uint32_t)lesser(weight, r->ctx->config->receipt_window);
+    return (uint16_t)lesser(weight, r->ctx->config->receipt_window);
 }
 
 /* Returns the window that a lane starts with.  With bundles, a backlog must earn the rest
@@ -84,7 +84,8 @@ int postbag__is_standby_draining(const struct receipts *r, int64_t done);
  * - The option receipt_window is fixed.  All unconfirmed rows count towards it.
  * - r->lanes[lane].window shrinks when rows are lost.  Rows that are still missing
  *   after a resend (`resting`) do not count towards it.  If they did, a few rows
- *   that never reach the back end could stop the lane. */
+ *   that never reach the back end could stop the lane.
+ * Beyond first_window, its bytes must also be below r->lane_bytes. */
 int postbag__receipts_have_room(
     const struct receipts *r, int lane, uint32_t unsent);
 /* Adapts the lane's limit on unconfirmed rows (`window`) after an answer.

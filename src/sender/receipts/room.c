@@ -32,7 +32,9 @@ int postbag__receipts_have_room(
     return !has_unread(r, lane) &&
            (may_fill || postbag__pace_allows(r, lane, used - sums->resting)) &&
            used - sums->resting < r->lanes[lane].window &&
-           used < r->ctx->config->receipt_window;
+           used < r->ctx->config->receipt_window &&
+           (used < first_window(r) ||
+               sums->bytes + r->flow->window.bytes < r->lane_bytes);
 }
 
 int postbag__receipts_admit(

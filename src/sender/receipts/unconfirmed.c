@@ -17,6 +17,7 @@ static void summarize(struct unconfirmed_list *u, const struct receipt *row)
     if (row->state >= RECEIPT_DONE)
         return;
     lane->all += row->weight;
+    lane->bytes += row->bytes;
     if (row->state == RECEIPT_LOST)
         lane->lost += row->weight;
     if (row->state == RECEIPT_MISSING && (row->resends > 0 || row->is_waiting))

@@ -142,7 +142,7 @@ CASE(test_rows_have_the_same_attributes_on_mqtt_3)
     assert_attributes_are_carried(b);
 }
 
-CASE(test_only_messages_with_one_ttl_share_a_bundle_and_its_expiry)
+CASE(test_only_messages_with_alike_ttls_share_a_bundle_and_its_expiry)
 {
     put(b, ", ttl_ms, created_ms",
         "('g/a', 'x', 90000, 1), ('g/a', 'x', 60000, 1), ('g/a', 'x', NULL, 1),"
@@ -152,6 +152,14 @@ CASE(test_only_messages_with_one_ttl_share_a_bundle_and_its_expiry)
     assert_int_equal(b->r.out->sent[0].expiry_s, 90);
     assert_int_equal(b->r.out->sent[1].expiry_s, 60);
     assert_int_equal(b->r.out->sent[2].expiry_s, 0);
+}
+
+CASE(test_computed_ttls_share_a_bundle)
+{
+    put(b, ", ttl_ms, created_ms",
+        "('g/a', 'x', 3600900, 1), ('g/a', 'x', 3600500, 1), ('g/a', 'x', "
+        "3609000, 1)");
+    assert_string_equal(send_all(b), "B3");
 }
 
 CASE(test_remaining_ttls_in_a_bundle_differ_by_at_most_an_eighth)
@@ -302,6 +310,32 @@ CASE(test_backlog_earns_the_receipt_window_by_answers)
     consumer_answer(&b->r);
     relay_run_ms(&b->r, 100);
     assert_in_range(count_of("got"), 1490, 1500);
+}
+
+CASE(test_small_max_bytes_limits_only_the_earned_window)
+{
+    put_backlog(b);
+    b->r.options.max_bytes = 4 * 8000;
+    relay_run_ms(bench_up(b), 100);
+    assert_in_range(count_of("got"), 499, 500);
+    for (int i = 0; i < 2; i++) {
+        consumer_answer(&b->r);
+        relay_run_ms(&b->r, 100);
+    }
+    consumer.is_unresponsive = 1;
+    put_many(b, 2000, "NULL");
+    serve_s(&b->r, 1);
+    /* A row has 7 bytes, and the last bundle may exceed the limit. */
+    assert_in_range(unconfirmed(b), 8000 / 7, 8000 / 7 + 500);
+}
+
+CASE(test_batch_beside_bundles_stays_small)
+{
+    b->r.options.batch_max = 500;
+    b->r.options.window_bytes = 256 * 1024;
+    for (int i = 0; i < 20; i++)
+        put(b, ", priority", "('g/a', printf('%.1021c', 'x'), 1)");
+    assert_string_equal(send_all(b), "16 4");
 }
 
 CASE(test_pause_keeps_the_receipt_window_and_bundles_small)

@@ -44,6 +44,18 @@ CASE(test_forbidden_topic_pauses_bundles_for_longer_each_time)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
+CASE(test_rows_in_flight_at_a_pause_go_in_batches)
+{
+    b->r.out->auto_settle = 0;
+    put_many(b, 32, "NULL");
+    relay_run_ms(bench_up(b), 10);
+    for (size_t i = 0; i < 2; i++) {
+        fake_settle(b->r.out, i, NOT_AUTHORIZED);
+        relay_run_ms(&b->r, 10);
+    }
+    assert_string_equal(packets_from(0), "B16 B16 16 16");
+}
+
 CASE(test_refused_bundle_of_one_costs_its_message_no_attempt)
 {
     b->r.options.max_attempts = 1;
