@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/topicfilter.h"
 #include "mqtt/profile.h"
 #include "outbox/wire_form.h"
@@ -86,7 +87,7 @@ static void begin(struct pack *p, const struct postbag_frame *first)
     struct postbag_property *property = p->properties;
 
     postbag__arena_reset(&p->body);
-    p->first_expiry_s = first->expiry_s;
+    p->least_expiry_s = first->expiry_s;
     p->content_type = first->content_type;
     p->frame = (struct postbag_frame){.topic = first->topic,
         .content_type = "application/cloudevents-batch+json",
@@ -109,6 +110,8 @@ static void count_message(struct pack *p, const struct postbag_frame *f)
 {
     if (f->expiry_s > p->frame.expiry_s)
         p->frame.expiry_s = f->expiry_s;
+    if (f->expiry_s < p->least_expiry_s)
+        p->least_expiry_s = f->expiry_s;
     p->count++;
 }
 
@@ -135,14 +138,16 @@ static int is_same_text(const char *a, const char *b)
 /* Returns 1 if message `f` can share the batch's single set of MQTT 5 properties.
  * The whole batch gets the longest TTL of its messages, so the broker may keep a
  * message beyond its own TTL.  To limit that excess, the TTLs in a batch may differ
- * by at most an eighth. */
+ * by at most an eighth.  Except in a bundle, the first one must be the shortest. */
 static int shares_properties(
     const struct pack *p, const struct postbag_frame *f)
 {
+    int64_t least_s = lesser(p->least_expiry_s, f->expiry_s);
+
     if (p->ctx->link->info.mqtt_version < 5)
         return 1;
-    if (f->expiry_s < p->first_expiry_s ||
-        f->expiry_s - p->first_expiry_s > p->first_expiry_s / 8)
+    if ((p->encoding != PACK_BUNDLE && least_s < p->least_expiry_s) ||
+        greater(p->frame.expiry_s, f->expiry_s) - least_s > least_s / 8)
         return 0;
     return p->encoding != PACK_RAW ||
            (f->property_count == 0 &&
@@ -182,7 +187,7 @@ static void begin_bundle(struct envelope *e, int64_t seq, uint32_t expiry_s)
 
     p->encoding = PACK_BUNDLE;
     p->first_seq = seq;
-    p->first_expiry_s = expiry_s;
+    p->least_expiry_s = expiry_s;
     p->attribute_bytes = 0;
     p->frame = (struct postbag_frame){
         .topic = p->ctx->config->bundle_topic, .content_type = "bundle"};

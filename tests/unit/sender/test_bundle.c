@@ -157,7 +157,7 @@ CASE(test_only_messages_with_alike_ttls_share_a_bundle_and_its_expiry)
 CASE(test_computed_ttls_share_a_bundle)
 {
     put(b, ", ttl_ms, created_ms",
-        "('g/a', 'x', 3600900, 1), ('g/a', 'x', 3600500, 1), ('g/a', 'x', "
+        "('g/a', 'x', 3600900, 1), ('g/a', 'x', 3590000, 1), ('g/a', 'x', "
         "3609000, 1)");
     assert_string_equal(send_all(b), "B3");
 }
