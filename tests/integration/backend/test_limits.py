@@ -28,13 +28,13 @@ import workers
 from mqttwire import packet, text, varint
 from postbag_backend import Message, RetryLater
 from postbag_backend.cli import verbs
-from postbag_backend.model import Publish
+from postbag_backend.model import Place, Publish
 from postbag_backend.protocol import wire
 from postbag_backend.protocol.topics import Topics
 from postbag_backend.settings import sync
 from postbag_backend.store import dead, gateways, postponed, receipts
 from postbag_backend.worker.heartbeat import Heartbeat
-from samples import attributes, bare, event, message, question, reply
+from samples import STREAM, attributes, bare, event, message, question, reply
 from test_command import PROGRAM
 
 MIB = 2**20
@@ -244,8 +244,7 @@ class Stored(test_tables.Tables):
         for consumer in consumers:
             with self.db.transaction():
                 receipts.note(self.db, gateways.register(self.db, {"a"}), (
-                    Message("a", "", attributes(seq), b"") for seq in seqs),
-                    consumer)
+                    Place("a", "s", STREAM, seq) for seq in seqs), consumer)
         for consumer in consumers:
             Heartbeat(consumer).beat(self.db)
         began = time.process_time()

@@ -6,7 +6,8 @@ import re
 import time
 from collections.abc import Callable
 
-from ..model import UNREADABLE, Message, Publish
+from ..model import (UNREADABLE, Arrival, Message, Place, Publish,
+                     note_time_quality)
 from . import batches, limits
 from .control import MAX_INTEGER
 from .remote import SUBTOPIC as REQUESTS
@@ -35,8 +36,8 @@ def is_bundle(subtopic: str, publish: Publish) -> bool:
             and not {"id", "specversion"} & publish.properties.keys())
 
 
-def messages(topics: Topics, bundle: Message) -> list[Message]:
-    """Each has the attributes that it would have had alone, on MQTT 5."""
+def arrivals(topics: Topics, bundle: Message) -> list[Arrival]:
+    """Each message has the attributes that it would have alone, on MQTT 5."""
     parent = bundle.topic.removesuffix("bundle")
     start = len(topics.join(bundle.gateway, ""))
     reserved = (topics.health, *RECEIPTS)
@@ -64,7 +65,7 @@ def messages(topics: Topics, bundle: Message) -> list[Message]:
 
 
 def _rows(gateway: str, ids: str, body: bytes,
-          check_topic: Callable[[str], None]) -> list[Message]:
+          check_topic: Callable[[str], None]) -> list[Arrival]:
     source, at = _text(body, 0)
     stream_bytes, at = _string(body, at)
     if len(stream_bytes) != STREAM_BYTES:
@@ -100,14 +101,18 @@ def _rows(gateway: str, ids: str, body: bytes,
         given["id"] = (
             f"{ids[i:i + 8]}-{ids[i + 8:i + 12]}-{ids[i + 12:i + 16]}"
             f"-{ids[i + 16:i + 20]}-{ids[i + 20:i + 32]}")
-        given["sequence"] = f"{stream}-{seq:020}"
+        given["sequence"] = f"{stream}-{str(seq).zfill(20)}"
         if after:
             given["sequenceafter"] = str(seq + 2 - after) if after > 1 else "0"
         if time_ms:
             given.setdefault("time", _time(time_ms))
             if 0 < ttl_ms <= MAX_TIME_MS - time_ms:
                 given.setdefault("expirytime", _time(time_ms + ttl_ms))
-        rows.append(Message(gateway, topic, given, payload))
+        message = Message(gateway, topic, given, payload)
+        if "time" in shared:  # Only a header's time can be malformed.
+            note_time_quality(message)
+        rows.append(
+            Arrival(message, place=Place(gateway, source, stream, seq)))
     # The rows share these texts here, but each is stored with its own copy.
     limits.check(heads_size, batches.MAX_BYTES, "the bundle's heads have",
                  "bytes")
@@ -166,7 +171,8 @@ def _text(data: bytes, at: int) -> tuple[str, int]:
 
 
 def _time(ms: int) -> str:
-    return f"{_minute(ms // 60_000)}:{ms // 1000 % 60:02}.{ms % 1000:03}Z"
+    digits = str(100_000 + ms % 60_000)  # This is faster than two formats.
+    return f"{_minute(ms // 60_000)}:{digits[1:3]}.{digits[3:]}Z"
 
 
 @functools.lru_cache(256)

@@ -4,19 +4,11 @@ is malformed counts as absent, since other senders may use its name."""
 import re
 from typing import NamedTuple
 
-from ..model import Message
+from ..model import Message, Place
 from .control import MAX_INTEGER, SEQUENCE
 
 # The predecessor's stream and number, and the message's own priority.
 AFTER = re.compile(r"(?:([0-9a-f]{32})-)?([0-9]{1,20})(?:/([0-3]))?")
-
-
-class Place(NamedTuple):
-    """What a receipt confirms."""
-    gateway: str
-    source: str
-    stream: str
-    seq: int
 
 
 class Lane(NamedTuple):
@@ -35,13 +27,12 @@ def place(message: Message) -> Place | None:
     return Place(message.gateway, message.source, parts[1], seq)
 
 
-def predecessor(message: Message) -> Place | None:
-    """The message that must have arrived before this one. A message names
-    itself if its gateway will send a better copy."""
+def predecessor(message: Message, own: Place | None) -> Place | None:
+    """The message that must have arrived before this one, whose place is
+    `own`. A message names itself if its gateway will send a better copy."""
     parts = AFTER.fullmatch(message.attributes.get("sequenceafter", ""))
-    if parts and (own := place(message)) and 0 < int(parts[2]) <= own.seq:
-        return Place(own.gateway, own.source, parts[1] or own.stream,
-                     int(parts[2]))
+    if parts and own and 0 < (seq := int(parts[2])) <= own.seq:
+        return Place(own.gateway, own.source, parts[1] or own.stream, seq)
     return None
 
 

@@ -3,9 +3,10 @@
 from dataclasses import replace
 from typing import Any
 
-from ..model import NO_MEMORY, UNREADABLE, Arrival, Health, Message, Publish
-from . import (batches, bundles, control, limits, remote, settings_document,
-               structured)
+from ..model import (NO_MEMORY, UNREADABLE, Arrival, Health, Message, Publish,
+                     note_time_quality)
+from . import (batches, bundles, control, limits, remote, sequence,
+               settings_document, structured)
 from .topics import Topics
 
 EVENT_TYPE = "application/cloudevents+json"
@@ -33,6 +34,8 @@ def decode(topics: Topics, publish: Publish) -> list[Arrival]:
         arrivals = [arrival for arrival in arrivals
                     if "sequence" in arrival.message.attributes]
     for arrival in arrivals:
+        note_time_quality(arrival.message)
+        arrival.place = sequence.place(arrival.message)
         _mark(arrival, topics, subtopic, publish)
     return arrivals
 
@@ -64,7 +67,7 @@ def is_answer_by(worker: str, publish: Publish) -> bool:
 def _unbundle(topics: Topics, publish: Publish,
               whole: Message) -> list[Arrival]:
     """Each message has an id, so none is a question, a report or a batch."""
-    arrivals = list(map(Arrival, bundles.messages(topics, whole)))
+    arrivals = bundles.arrivals(topics, whole)
     start = len(topics.join(whole.gateway, ""))
     for arrival in arrivals:
         _mark(arrival, topics, arrival.message.topic[start:], publish)
@@ -74,8 +77,6 @@ def _unbundle(topics: Topics, publish: Publish,
 def _mark(arrival: Arrival, topics: Topics, subtopic: str,
           publish: Publish) -> None:
     """Adds what follows from the message's subtopic and from its PUBLISH."""
-    if quality := arrival.message.time_quality:  # for readers of the table
-        arrival.message.attributes["timequality"] = quality
     if subtopic == topics.replies and remote.is_reply(arrival.message):
         arrival.answers_request = True
     elif subtopic in (settings_document.REPORT_SUBTOPIC, topics.replies):

@@ -21,9 +21,9 @@ def scope(consumer: str) -> str:
 
 def digest(message: Message, ending: str) -> str | None:
     """128 bits, so that every id takes the same space. No part has a NUL."""
-    if message.id is None:
+    if (given := message.id) is None:
         return None
-    name = f"{message.gateway}\0{message.source}\0{message.id}{ending}"
+    name = f"{message.gateway}\0{message.source}\0{given}{ending}"
     return hashlib.sha256(name.encode()).hexdigest()[:32]
 
 
@@ -86,8 +86,8 @@ def claim(db: Database, known: Known, arrivals: list[Arrival],
     keyed = [(digest(each.message, ending), each) for each in arrivals]
     rows = sorted((key, *known[arrival.message.gateway])
                   for key, arrival in keyed if key)
-    claimed = {key.replace("-", "") for key, in db.run(
-        f"{CLAIM} RETURNING CAST(digest AS text)", json.dumps(rows))}
+    claimed = {key.replace("-", "") for key in db.returning(
+        CLAIM, "CAST(digest AS text)", json.dumps(rows))}
     new = []
     for key, arrival in keyed:
         if key is None or key in claimed:

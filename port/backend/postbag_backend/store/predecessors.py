@@ -5,7 +5,7 @@ Such a message leaves no trace. It therefore gets no receipt, and its gateway
 sends it again, after the predecessor.
 """
 from ..db.database import Database
-from ..model import Arrival
+from ..model import Arrival, Place
 from ..protocol import sequence
 from . import ids, receipts
 from .gateways import Known
@@ -17,10 +17,10 @@ def sift(db: Database, known: Known, group: list[Arrival],
          consumer: str) -> list[Arrival]:
     """The group without those messages. A duplicate always stays, because the
     number of its predecessor may have been deleted since."""
-    named = [sequence.predecessor(each.message) for each in group]
+    named = [sequence.predecessor(each.message, each.place) for each in group]
     if not any(named):
         return group
-    places = [sequence.place(each.message) for each in group]
+    places = [each.place for each in group]
     earlier = _not_before(named, places)
     received = {None, *receipts.find(db, known, earlier, consumer)}
     if earlier <= received:
@@ -50,8 +50,8 @@ def _predates(db: Database, arrival: Arrival, consumer: str) -> bool:
         else db.now_ms() - NEW_MS))
 
 
-def _not_before(named: list[sequence.Place | None],
-                places: list[sequence.Place | None]) -> set[sequence.Place]:
+def _not_before(named: list[Place | None],
+                places: list[Place | None]) -> set[Place]:
     """The predecessors that do not precede their message in the group."""
     missing, seen = set(), set()
     for needed, place in zip(named, places):

@@ -15,8 +15,12 @@ class Backlog:
     arrivals: list[Arrival] = field(default_factory=list)
     groups: deque[int] = field(default_factory=deque)  # the next sizes
     faults: int = 0  # that the first arrival may have caused
+    size: int = field(init=False)  # of all arrivals since it was last empty
     _is_sorted: bool = False
     _committed: int = 0  # in this round, if it is sorted
+
+    def __post_init__(self) -> None:
+        self.size = sum(size_of(each.message) for each in self.arrivals)
 
     @property
     def group(self) -> list[Arrival]:
@@ -28,12 +32,21 @@ class Backlog:
         """How many of the latest arrivals must not be acknowledged yet."""
         return len(self.arrivals) + self._committed
 
+    def add(self, arrivals: list[Arrival]) -> None:
+        """They wait for the next round."""
+        self.arrivals += arrivals
+        for arrival in arrivals:
+            self.size += size_of(arrival.message)
+
     def begin_round(self, by_gateway: bool) -> None:
         """Sorting by gateway keeps the order of each gateway's messages."""
         assert self.arrivals and not self.groups
         self._is_sorted = by_gateway
         if by_gateway:
             self.arrivals.sort(key=lambda each: each.message.gateway)
+        if self.size < GROUP_BYTES:
+            self.groups.append(len(self.arrivals))
+            return
         size = GROUP_BYTES
         for arrival in self.arrivals:
             if size >= GROUP_BYTES:
@@ -46,6 +59,8 @@ class Backlog:
         """Removes committed arrivals from the start of the next group."""
         assert 0 < count <= self.groups[0]
         del self.arrivals[:count]
+        if not self.arrivals:
+            self.size = 0
         self.faults = 0
         self.groups[0] -= count
         if not self.groups[0]:
