@@ -50,4 +50,16 @@ if(TARGET postbag_cli)
   postbag_add_fuzz(args postbag_cli_parts)
 endif()
 
+# The back end is in Python, so a seeded program damages the inputs of its decoder.
+if(NOT POSTBAG_SANITIZE AND NOT CMAKE_CROSSCOMPILING
+    AND Python3_VERSION VERSION_GREATER_EQUAL 3.11)
+  set(fuzzer ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/fuzz_bundle.py)
+  add_test(NAME fuzz_bundle COMMAND ${fuzzer} 2000)
+  add_test(NAME fuzz_bundle_long COMMAND ${fuzzer} 200000)
+  postbag_label(search fuzz_bundle_long)
+  postbag_add_environment(
+    "PYTHONPATH=${PROJECT_SOURCE_DIR}/port/backend:${PROJECT_SOURCE_DIR}/tests/support"
+    fuzz_bundle fuzz_bundle_long)
+endif()
+
 postbag_add_job(fuzzers search fuzz ${CMAKE_CURRENT_SOURCE_DIR}/run --seconds 60)
