@@ -109,6 +109,31 @@ static void note_missing(
         resends > 0 && postbag__unconfirmed_after(&r->list, row) != NULL;
 }
 
+/* Call this when a second answer lacks the row.  Returns the row's weight if its loss is
+ * a sign of congestion, and otherwise 0. */
+static uint32_t note_missing_again(
+    struct receipts *r, struct receipt *row, int is_catching_up, int64_t now_us)
+{
+    row->due_us = now_us + RECEIPT_GRACE_US;
+    if (is_catching_up)
+        return 0;
+    row->state = RECEIPT_LOST;
+    if (row->is_bundled)
+        note_lost_bundle(r, row->seq, now_us);
+    /* An old loss, as after a restore, is no such sign. */
+    return row->is_loaded ? 0 : row->weight;
+}
+
+/* Returns the row's weight. */
+static uint32_t note_confirmed(struct receipts *r, struct receipt *row)
+{
+    if (row->is_bundled)
+        strikes_clear(&r->lost_bundles);
+    row->state = RECEIPT_DONE;
+    r->unsaved_extra += row->weight - 1;
+    return row->weight;
+}
+
 /* A server that has stored a row without its predecessors does not wait for them.  They
  * leave the chain, so that their resends take no other rows along. */
 static void unchain_overtaken(
@@ -162,11 +187,7 @@ void postbag__receipts_apply_answer(struct receipts *r, int64_t now_us)
         if (row->is_confirmed) {
             unchain_overtaken(r, row, has_gap);
             is_catching_up |= row->state != RECEIPT_SENT;
-            if (row->is_bundled)
-                strikes_clear(&r->lost_bundles);
-            row->state = RECEIPT_DONE;
-            confirmed[row->lane] += row->weight;
-            r->unsaved_extra += row->weight - 1;
+            confirmed[row->lane] += note_confirmed(r, row);
         } else if (row->seq > r->question.upto) {
             /* The relay may have repeated the question in a shorter form that omits
              * this row.  The answer may be to that shorter question, so it does not
@@ -178,13 +199,8 @@ void postbag__receipts_apply_answer(struct receipts *r, int64_t now_us)
             /* The answer may have ended the wait, so resend.c looks again. */
             row->state = RECEIPT_LOST;
         } else if (row->state == RECEIPT_MISSING && is_due) {
-            row->state = is_catching_up ? RECEIPT_MISSING : RECEIPT_LOST;
-            row->due_us = now_us + RECEIPT_GRACE_US;
-            /* An old loss, as after a restore, is no sign of congestion. */
-            if (!is_catching_up && !row->is_loaded)
-                lost[row->lane] += row->weight;
-            if (!is_catching_up && row->is_bundled)
-                note_lost_bundle(r, row->seq, now_us);
+            lost[row->lane] +=
+                note_missing_again(r, row, is_catching_up, now_us);
         }
     }
     postbag__unconfirmed_update(&r->list);
