@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # ctest: Sqlite gate
 # ctest: Postgresql gate NAME=backend_key_order_random_postgresql
+# ctest: Shared prove NAME=backend_key_order_random_shared
 """Sends keyed messages from real relays to real workers through random faults:
 
 - Each consumer applies each message once, and those of a key and priority in
@@ -8,8 +9,13 @@
 - No key stalls, no message is dead, and each one gets its receipt.
 - After a restore, `recover` brings back the rest, and new ones keep the order.
 - Without faults, nothing is sent twice.
+- A key has one packet in flight, unless the server allows several bundles.
+
+Shared workers keep no order between packets. There, a key must reach the
+broker in its order, one packet at a time, as it does with release 0.13.0.
 
 The first server has two consumers. One gateway also sends to a second server.
+At each restart, a relay draws whether it sends bundles.
 A seed fixes the faults and their order, but not the timing of the processes.
 """
 import collections
@@ -23,6 +29,7 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 import backend
 import faultproxy
@@ -39,6 +46,8 @@ from postbag_backend.protocol.topics import Topics
 ROUNDS = 12 if rig.PROVE else 4 if rig.FULL else 1
 STEPS, STEP_S = 40, 0.4  # of a round
 LOSS = 0.1  # of the messages on each link, while the brokers drop some
+REFUSALS = 0.5  # of those from a gateway on MQTT 5, which are refused instead
+FORBIDDEN_S = 4  # for which a broker forbids bundles
 STALL_S = 90
 LOCK_S = 8  # PostgreSQL's workers postpone a message after about 6 s
 # Each has a key, a priority and a TTL. Only those with a name keep an order.
@@ -50,46 +59,133 @@ SHORT_TIMES = {"receipt_s": "1", "ack_delay_ms": "300", "start_jitter_ms": "1",
                "health_interval_s": "5", "run_dir": ".",
                **dict(each.split("=") for each in rig.LAST_LIFE)}
 USER_PROPERTY, CONTENT_TYPE = 0x26, 0x03
+NOT_AUTHORIZED, QUOTA_EXCEEDED = b"\x87", b"\x97"
+PREDECESSORS_CHECKED = 2  # as an answer's member `bundles`
+
+
+class Sent(NamedTuple):
+    """A message on a link."""
+    id: str | None
+    gateway: str
+    key: str | None
+    lane: str
+    n: int
+
+    @property
+    def queue(self) -> tuple[str | None, bool]:
+        """Its key and priority."""
+        return self.key, self.lane == "alarm"
+
+
+class Packet(NamedTuple):
+    topic: str
+    number: int
+    payload: bytes
+    messages: list[Sent]
+
+    @property
+    def is_bundle(self) -> bool:
+        return self.topic.endswith("/bundle")
+
+
+def read(link: faultproxy.Link, first: int, body: bytes) -> Packet:
+    topic, number, properties, payload = mqttwire.Reader(body).publish(
+        first, link.version)
+    packet = Packet(topic, number, payload, [])
+    if packet.is_bundle or topic.endswith("/data"):
+        named = dict(value if code == USER_PROPERTY
+                     else ("datacontenttype", value.decode())
+                     for code, value in properties
+                     if code in (USER_PROPERTY, CONTENT_TYPE))
+        for each in wire.decode(Topics(), Publish(topic, payload, named)):
+            assert not each.error, each.error
+            message, given = each.message, json.loads(each.message.payload)
+            packet.messages.append(Sent(
+                message.id, message.gateway,
+                message.attributes.get("partitionkey"), given["lane"],
+                given["n"]))
+    return packet
 
 
 class LossyLink(faultproxy.Proxy):
     """Acknowledges and drops some messages, as a broker with a full queue
-    does. It also counts how often each id passes."""
+    does, and refuses some. It also counts how often each id passes, and checks
+    how many packets of a key a gateway has in flight."""
 
-    def __init__(self, port: int, seed: float) -> None:
+    def __init__(self, port: int, seed: float, delay_ms: int) -> None:
         self.loss, self.dice = 0.0, random.Random(seed)
+        self.forbidden_until = 0.0
         self.sent: collections.Counter[str | None] = collections.Counter()
-        super().__init__(port)
+        # The gateway's packets that were not refused, each with only the
+        # messages that are new to the broker.
+        self.accepted: list[list[Sent]] = []
+        self.known: set[Sent] = set()
+        super().__init__(port, faultproxy.Faults(delay_ms=delay_ms))
 
     def from_client(self, link: faultproxy.Link, first: int,
                     body: bytes) -> bool:
         if first >> 4 == mqttwire.CONNECT:
             link.version = body[6]
-        return self._drops(link, link.down, first, body)
+            link.in_flight, link.may_pipeline = {}, False
+        if first >> 4 != mqttwire.PUBLISH:
+            return False
+        packet = read(link, first, body)
+        if not packet.messages:
+            return False
+        self.count["bundles"] += packet.is_bundle
+        news = [each for each in packet.messages if each not in self.known]
+        self._check_flight(link, packet, news)
+        reason = self._verdict(packet, may_refuse=link.version == 5)
+        if not reason:
+            self.known.update(news)
+            self.accepted.append(news)
+        if reason is None:
+            link.in_flight[packet.number] = packet._replace(messages=news)
+        return self._answer(link.down, packet, reason)
 
     def from_broker(self, link: faultproxy.Link, first: int,
                     body: bytes) -> bool:
-        return self._drops(link, link.up, first, body)
-
-    def _drops(self, link: faultproxy.Link, back: faultproxy.Line, first: int,
-               body: bytes) -> bool:
+        if first >> 4 == mqttwire.PUBACK:
+            link.in_flight.pop(mqttwire.packet_id(first, body), None)
         if first >> 4 != mqttwire.PUBLISH:
             return False
-        topic, number, properties, payload = mqttwire.Reader(body).publish(
-            first, link.version)
-        if not topic.endswith("/data"):
-            return False
-        named = dict(value if code == USER_PROPERTY
-                     else ("datacontenttype", value.decode())
-                     for code, value in properties
-                     if code in (USER_PROPERTY, CONTENT_TYPE))
-        self.sent.update(each.message.id for each in wire.decode(
-            Topics(), Publish(topic, payload, named)))
+        packet = read(link, first, body)
+        if packet.topic.endswith("/receipts/answer") and json.loads(
+                packet.payload).get("bundles") == PREDECESSORS_CHECKED:
+            link.may_pipeline = True
+            self.count["permits"] += 1
+        return bool(packet.messages) and self._answer(
+            link.up, packet, self._verdict(packet, may_refuse=False))
+
+    def _check_flight(self, link: faultproxy.Link, packet: Packet,
+                      news: list[Sent]) -> None:
+        for earlier in link.in_flight.values():
+            queues = {each.queue for each in earlier.messages if each.key}
+            if followers := [each for each in news if each.queue in queues]:
+                self.count["pipelined"] += 1
+                # A keyed message without a lane has a TTL.
+                assert (link.may_pipeline and packet.is_bundle
+                        and earlier.is_bundle
+                        and all(each.lane for each in followers)
+                        ), f"{followers} did not wait for {earlier.messages}"
+
+    def _verdict(self, packet: Packet, may_refuse: bool) -> bytes | None:
+        """The reason code of a forged PUBACK, which is empty for a silent
+        loss. None lets the packet pass."""
+        if packet.is_bundle and time.monotonic() < self.forbidden_until:
+            return NOT_AUTHORIZED * may_refuse
         if self.dice.random() >= self.loss:
-            return False
-        self.count["lost"] += 1
-        back.put(mqttwire.packet(mqttwire.PUBACK, 0, number.to_bytes(2)))
-        return True
+            return None
+        return QUOTA_EXCEEDED * (may_refuse and self.dice.random() < REFUSALS)
+
+    def _answer(self, back: faultproxy.Line, packet: Packet,
+                reason: bytes | None) -> bool:
+        self.sent.update(each.id for each in packet.messages)
+        if reason is not None:
+            self.count["refused" if reason else "lost"] += 1
+            back.put(mqttwire.packet(mqttwire.PUBACK, 0,
+                                     packet.number.to_bytes(2) + reason))
+        return reason is not None
 
 
 class Program:
@@ -117,11 +213,13 @@ class Program:
 
 
 class Server:
-    """A broker, a database, and a worker for each consumer."""
+    """A broker, a database, and for each consumer one worker, or two that
+    are shared."""
 
     def __init__(self, case: "Run", name: str, place: str,
-                 *consumers: str) -> None:
+                 *consumers: str, is_shared: bool = False) -> None:
         self.place, self.consumers = place, consumers
+        self.is_shared = is_shared
         self.broker = case.keep(rig.DefaultBroker(case.folder, name))
         self.gateways: list[Gateway] = []
         test_command.create_if_new(["--db", place])
@@ -130,10 +228,12 @@ class Server:
         self.sql("CREATE TABLE effect(number {serial}, consumer text,"
                  " gateway text, lane text, n integer)")
         self.workers = [Program(
-            case, f"{name}-{each}",
+            case, f"{name}-{each}{number}",
             [*test_command.PROGRAM, "run", case.link(self.broker).uri(),
-             "--db", place, "--handler=order_handler:handle"],
-            {"POSTBAG_BACKEND_CONSUMER": each}) for each in consumers]
+             "--db", place, "--handler=order_handler:handle",
+             *["--shared"] * is_shared],
+            {"POSTBAG_BACKEND_CONSUMER": each})
+            for each in consumers for number in range(1 + is_shared)]
         for worker in self.workers:
             worker.start().wait_err("subscribed")
 
@@ -162,20 +262,21 @@ class Gateway:
     """An outbox with the file from `setup`, and a relay for each server."""
 
     def __init__(self, case: "Run", name: str, servers: list[Server],
-                 version: str, sleeps: bool = False) -> None:
+                 version: str, bundles: bool, sleeps: bool = False) -> None:
         self.case, self.name, self.sleeps = case, name, sleeps
+        self.links: list[LossyLink] = []
         self.count = 0
         self.needed: dict[str, set[int]] = collections.defaultdict(set)
         self.replaceable: dict[str, int] = {}
         self.call("setup", "mqtt://127.0.0.1", "--offline", "--remote",
                   f"--name={name}", f"--db={name}.db", f"--config={name}.ini",
                   f"--mqtt-version={version}", *["--metered"] * sleeps)
-        self.relays = [self._relay(server, dest) for server, dest
+        self.relays = [self._relay(server, dest, bundles) for server, dest
                        in zip(servers, ("main", "second"))]
         self.db = rig.Database(f"{name}.db")
         case.addCleanup(self.db.connection.close)
 
-    def _relay(self, server: Server, dest: str) -> Program:
+    def _relay(self, server: Server, dest: str, bundles: bool) -> Program:
         server.gateways.append(self)
         if dest != "main":
             self.call("dest", "add", f"{self.name}.db", dest)
@@ -183,16 +284,34 @@ class Gateway:
         config.read(f"{self.name}.ini")
         config["postbag"].update(SHORT_TIMES, dest=dest)
         if self.sleeps:
-            config["postbag"].update(batch_wait_ms="2s", batch_max="5")
-        config["mqtt"]["uri"] = self.case.link(server.broker).uri()
+            config["postbag"].update(batch_wait_ms="2s")
+        # Without a delay, packets would hardly be in flight together.
+        self.links.append(self.case.link(
+            server.broker, self.case.random.choice([0, 40, 40])))
+        config["mqtt"]["uri"] = self.links[-1].uri()
         name = f"{self.name}-{dest}"
-        with open(f"{name}.ini", "w", encoding="utf-8") as file:
-            config.write(file)
+        self.write(name, config, bundles)
         relay = Program(self.case, name,
                         [rig.COMMAND, "relay", f"--config={name}.ini"])
         if not self.sleeps:
             relay.start()
         return relay
+
+    def write(self, name: str, config: configparser.ConfigParser,
+              bundles: bool) -> None:
+        options = config["postbag"]
+        options.pop("bundle_topic", None)
+        options["batch_max"] = "5" if self.sleeps else "1"
+        if bundles:
+            options["bundle_topic"] = f"gw/{self.name}/bundle"
+            options["batch_max"] = self.case.random.choice(["2", "5", "500"])
+        with open(f"{name}.ini", "w", encoding="utf-8") as file:
+            config.write(file)
+
+    def draw_bundles(self, relay: Program) -> None:
+        config = configparser.ConfigParser(interpolation=None)
+        config.read(f"{relay.name}.ini")
+        self.write(relay.name, config, self.case.random.random() < 0.5)
 
     def call(self, *words: str) -> str:
         return self.case.call(*words, program=[rig.COMMAND])
@@ -209,7 +328,8 @@ class Gateway:
         self.needed[lane].add(self.count)
         self.db.run(
             "INSERT INTO outbox(topic, payload, coalesce, key, priority,"
-            " ttl_ms) VALUES (?, ?, ?, ?, ?, ?)", f"gw/{self.name}/data",
+            " ttl_ms) VALUES (?, ?, ?, ?, ?, ?)",
+            f"gw/{self.name}/{'other/' * (dice.random() < 0.2)}data",
             json.dumps({"lane": lane, "n": self.count, "retry_s": retry_s}),
             lane if is_value else None, *columns)
 
@@ -233,6 +353,7 @@ class Run(test_command.Case):
     back_up: Callable[[], None]
     restore: Callable[[], None]
     hold_lock: Callable[[], None]
+    is_shared = False
 
     def setUp(self) -> None:
         super().setUp()
@@ -240,19 +361,23 @@ class Run(test_command.Case):
         self.links: list[LossyLink] = []
         self.locker = threading.Thread()
         self.first = Server(self, "first", self.new_database(), "default",
-                            "audit")
+                            "audit", is_shared=self.is_shared)
         self.second = Server(self, "second", "second.db", "default")
         self.servers = self.first, self.second
+        # Of each pair, one gateway begins with bundles.
+        plain, metered, twice = (self.random.random() < 0.5 for _ in range(3))
         self.gateways = [
-            Gateway(self, "plain5", [self.first], "5"),
-            Gateway(self, "plain3", [self.first], "3.1.1"),
-            Gateway(self, "metered5", [self.first], "5", sleeps=True),
-            Gateway(self, "metered3", [self.first], "3.1.1", sleeps=True),
+            Gateway(self, "plain5", [self.first], "5", plain),
+            Gateway(self, "plain3", [self.first], "3.1.1", not plain),
+            Gateway(self, "metered5", [self.first], "5", metered, sleeps=True),
+            Gateway(self, "metered3", [self.first], "3.1.1", not metered,
+                    sleeps=True),
             Gateway(self, "twice", [*self.servers],
-                    self.random.choice(["5", "3.1.1"]))]
+                    self.random.choice(["5", "3.1.1"]), twice)]
 
-    def link(self, broker: rig.Broker) -> LossyLink:
-        self.links.append(LossyLink(broker.port, self.random.random()))
+    def link(self, broker: rig.Broker, delay_ms: int = 0) -> LossyLink:
+        self.links.append(
+            LossyLink(broker.port, self.random.random(), delay_ms))
         self.addCleanup(self.links[-1].close)
         return self.links[-1]
 
@@ -280,8 +405,13 @@ class Run(test_command.Case):
             [each for each in self.gateways if each.sleeps == sleeps])
         relay = self.random.choice(gateway.relays)
         relay.stop(kills)
+        gateway.draw_bundles(relay)
         if not sleeps:
             relay.start()
+
+    def forbid_bundles(self) -> None:
+        for gateway in self.random.sample(self.gateways, 3):
+            gateway.links[0].forbidden_until = time.monotonic() + FORBIDDEN_S
 
     def kill_worker(self) -> None:
         worker = self.random.choice(self.first.workers + self.second.workers)
@@ -322,8 +452,29 @@ class Run(test_command.Case):
                 self.assertCountEqual(numbers, set(numbers), name)
                 newer = [each for each in numbers
                          if not since or each > since[gateway]]
-                if lane:
+                if lane and not server.is_shared:
                     self.assertEqual(newer, sorted(newer), name)
+        for gateway in self.gateways if self.is_shared else ():
+            link = gateway.links[0]
+            self.assertEqual(link.count["permits"], 0)
+            for lane in LANES:
+                numbers = [each.n for packet in link.accepted
+                           for each in packet if each.lane == lane]
+                self.assertEqual(numbers, sorted(numbers),
+                                 (gateway.name, lane))
+
+    def assert_packets_in_order(self) -> None:
+        """Even a shared worker keeps the order within a packet."""
+        for (_, name, lane), numbers in self.first.applied().items():
+            gateway, = (each for each in self.gateways if each.name == name)
+            places = {number: place for place, number in enumerate(numbers)}
+            for packet in gateway.links[0].accepted if lane else ():
+                order = [places[each.n] for each in packet
+                         if each.lane == lane]
+                self.assertEqual(order, sorted(order), (name, lane))
+
+    def total(self, event: str) -> int:
+        return sum(link.count[event] for link in self.links)
 
     def check_healthy(self) -> None:
         self.play(STEPS // 4 * ROUNDS)
@@ -332,6 +483,8 @@ class Run(test_command.Case):
         self.play(STEPS // 8)
         self.settle()
         self.assert_in_order()
+        self.assert_packets_in_order()
+        self.assertTrue(self.total("bundles"))
         self.assertEqual({count for link in self.links
                           for count in link.sent.values()}, {1})
 
@@ -340,6 +493,7 @@ class Run(test_command.Case):
         for _ in range(ROUNDS):
             self.play(STEPS, self.lock, self.kill_worker, self.kill_worker,
                       self.random.choice(self.servers).broker.restart,
+                      self.forbid_bundles,
                       *[lambda: self.end_relay(kills=True)] * 3,
                       *[lambda: self.end_relay(kills=False)] * 2,
                       *[lambda: self.end_relay(True, sleeps=True)] * 2)
@@ -347,7 +501,7 @@ class Run(test_command.Case):
         self.set_loss(0)
         self.settle()
         self.assert_in_order()
-        self.assertTrue(any(link.count["lost"] for link in self.links))
+        self.assertTrue(self.total("lost"))
 
     def check_recovery(self) -> None:
         for worker in self.first.workers:
@@ -378,8 +532,8 @@ class Run(test_command.Case):
             part()
             print(f"{part.__name__}: {time.monotonic() - began:.0f} s,"
                   f" {sum(each.count for each in self.gateways)} messages,"
-                  f" {sum(link.count['lost'] for link in self.links)} drops",
-                  flush=True)
+                  " packets:", {event: self.total(event) for event in (
+                      "bundles", "pipelined", "lost", "refused")}, flush=True)
             if part == self.check_healthy:
                 self.back_up()
 
@@ -423,6 +577,10 @@ class Postgresql(Run):
 
     def test_each_key_is_applied_in_order(self) -> None:
         self.check_all()
+
+
+class Shared(Postgresql):
+    is_shared = True
 
 
 if __name__ == "__main__":
