@@ -85,6 +85,17 @@ def payload(name, size):
     )
 
 
+def names(data):
+    """The names in a message, a batch or a bundle."""
+    if data.startswith(DEFLATED_BUNDLE):
+        reader = wire.Reader(data, len(DEFLATED_BUNDLE))
+        reader.take(reader.varint())  # the ids
+        data = reader.rest()
+    if data.startswith(b"\x78"):
+        data = zlib.decompress(data)
+    return [name.decode() for name in re.findall(rb'"n":"(\w+)"', data)]
+
+
 def wait_for(condition, seconds, step_s=0.25):
     end = time.monotonic() + seconds
     while not condition() and time.monotonic() < end:
@@ -185,14 +196,8 @@ class Server(End):
         self.client = Client(link.server, "gw/#", self._take)
 
     def _take(self, data):
-        if data.startswith(DEFLATED_BUNDLE):
-            reader = wire.Reader(data, len(DEFLATED_BUNDLE))
-            reader.take(reader.varint())  # the ids
-            data = reader.rest()
-        if data.startswith(b"\x78"):
-            data = zlib.decompress(data)
-        for name in re.findall(rb'"n":"(\w+)"', data):
-            self.arrivals[name.decode()].append(time.monotonic())
+        for name in names(data):
+            self.arrivals[name].append(time.monotonic())
 
     def command(self, name):
         """Publishes a command to the device, which replies with the same

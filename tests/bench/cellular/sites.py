@@ -5,6 +5,8 @@ mosquitto bridge. The server has the limits of our mosquitto.conf, and a worker
 on PostgreSQL. Each site has its own namespaces, folder and database."""
 import configparser
 import contextlib
+import functools
+import itertools
 import os
 import random
 import re
@@ -51,19 +53,29 @@ class Message(NamedTuple):
     priority: int = 0
 
 
+@functools.cache
+def fields(size):
+    """The names and digits of as many values as fit `size` bytes of JSON. Each
+    value has at least four digits."""
+    names, spare = [], size - 1
+    for turn, field in itertools.product(["", *range(2, 9)], FIELDS):
+        name = f"{field}{turn}"
+        if spare < len(f'"{name}":12.34,'):
+            break
+        names.append(name)
+        spare -= len(f'"{name}":12.34,')
+    return [(name, 4 + (spare + number) // len(names))
+            for number, name in enumerate(names)]
+
+
 def reading(dice, size):
-    """JSON of exactly `size` bytes. Its names are fixed, and each value has
-    five digits that are random and independent of all others."""
-    text, number = "{", 0
-    while True:
-        turn, field = divmod(number, len(FIELDS))
-        text += f'"{FIELDS[field]}{turn or ""}":'
-        rest = size - len(text) - 1
-        if rest < 21:  # Another field might not fit, so this one fills up.
-            digits = dice.randrange(10 ** (rest - 1), 10 ** rest)
-            return f"{text}{digits}}}"
-        text += f"{dice.uniform(10, 99.999):.3f},"
-        number += 1
+    """JSON with fixed names. Each digit is random, so no value resembles the
+    one before it."""
+    text = "{" + ",".join(
+        f'"{name}":{dice.uniform(10, 99.99):.{digits - 2}f}'
+        for name, digits in fields(size)) + "}"
+    assert len(text) == size
+    return text
 
 
 class Lab(contextlib.ExitStack):
@@ -124,18 +136,16 @@ class Site(contextlib.ExitStack):
 
 
 class BridgeSite(Site):
-    """The bridge speaks MQTT 3.1.1, which has the least overhead and no
-    Receive Maximum. A tuned one has three round trips in flight, and pings as
-    seldom as the relay."""
+    """The bridge runs at its best. It speaks MQTT 3.1.1, which has the least
+    overhead and no Receive Maximum. It has three round trips in flight, and
+    pings as seldom as the relay."""
 
-    def prepare(self, size, is_tuned):
+    def prepare(self, size):
         """The bridge queues its backlog while the server's broker is down."""
         trip = self.link.up.rate * self.link.shape.rtt_s / size
-        keepalive_s, in_flight = (
-            (KEEPALIVE_S, 20 + int(3 * trip)) if is_tuned else (60, 20))
         self.bridge = self.keep(ends.Bridge(
-            self.link, keepalive_s // self.speed, self.has_tls,
-            f"restart_timeout 2\nmax_inflight_messages {in_flight}\n"))
+            self.link, KEEPALIVE_S // self.speed, self.has_tls,
+            f"restart_timeout 2\nmax_inflight_messages {20 + int(3 * trip)}\n"))
         self.bridge.start()
 
     def start(self):
@@ -175,7 +185,8 @@ class RelaySite(Site):
              "--config=ini", *tls * self.has_tls, *["--metered"] * is_metered],
             capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
-        self._change_file({"run_dir": os.getcwd(), **options})
+        # A real relay need not yield the CPU to the server.
+        self._change_file({"run_dir": os.getcwd(), "niceness": "1", **options})
         self.outbox = self.enter_context(contextlib.closing(
             sqlite3.connect("gateway.db", timeout=60)))
 

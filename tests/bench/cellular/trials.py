@@ -49,7 +49,7 @@ class Trial(NamedTuple):
     path: str
     size: int
     shape: str
-    release: str = "new"  # or "old". A bridge is tuned, unless "default".
+    release: str = "new"  # or "old"
     receive_max: int = 0  # 0 is that of our mosquitto.conf
     options: tuple = ()  # pairs that change the file's section [postbag]
     priority: int = 0  # of the backlog
@@ -97,7 +97,7 @@ def prepare(stack, lab, name, trial, args):
             lab, name, PATHS[trial.path].profile, args.seed, has_tls=is_bill,
             speed=BILL_SPEED if is_bill else 1))
     if trial.who == "bridge":
-        site.prepare(trial.size, is_tuned=trial.release == "new")
+        site.prepare(trial.size)
     else:
         is_changed = (trial.release, trial.who) == ("new", "metered")
         site.prepare(lab.releases[trial.release], trial.who == "metered",
@@ -139,8 +139,11 @@ def drain(site, trial):
 def alarms(site, trial):
     """Times alarms from the put until the broker forwards them."""
     link, path, sent, delays = site.link, PATHS[trial.path], [], []
-    ends.Client(link.server, "gw/7/alarm", lambda data: delays.append(
-        time.time() - sent[int(data)]))
+
+    def take(data):
+        delays.extend(time.time() - sent[int(name)]
+                      for name in ends.names(data))
+    ends.Client(link.server, "gw/7/alarm", take)
     time.sleep(WARM_S)
     begin = time.time()
     while time.time() < begin + trial.seconds():
@@ -150,7 +153,8 @@ def alarms(site, trial):
         if is_later and path.later_rtt_s:
             link.shape = link.shape._replace(rtt_s=path.later_rtt_s)
         sent.append(time.time())
-        site.put([sites.Message("gw/7/alarm", str(len(sent) - 1), None, 3)])
+        site.put([sites.Message("gw/7/alarm", ends.payload(len(sent) - 1, 65),
+                                priority=3)])
         time.sleep(site.dice.uniform(*ALARM_GAP_S))
     end = time.time()
     if not ends.wait_for(lambda: len(delays) >= len(sent), 120):
