@@ -145,7 +145,8 @@ class BridgeSite(Site):
         trip = self.link.up.rate * self.link.shape.rtt_s / size
         self.bridge = self.keep(ends.Bridge(
             self.link, KEEPALIVE_S // self.speed, self.has_tls,
-            f"restart_timeout 2\nmax_inflight_messages {20 + int(3 * trip)}\n"))
+            "restart_timeout 2\n"
+            f"max_inflight_messages {20 + int(3 * trip)}\n"))
         self.bridge.start()
 
     def start(self):
@@ -186,7 +187,7 @@ class RelaySite(Site):
             capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
         # A real relay need not yield the CPU to the server.
-        self._change_file({"run_dir": os.getcwd(), "niceness": "1", **options})
+        self._change_file({"run_dir": os.getcwd(), "niceness": "1"} | options)
         self.outbox = self.enter_context(contextlib.closing(
             sqlite3.connect("gateway.db", timeout=60)))
 

@@ -64,9 +64,10 @@ class Trial(NamedTuple):
             *map("=".join, self.options)])
 
     def seconds(self):
-        """The time for which it measures. With the plain file, the receipt
-        window needs a minute to grow."""
-        is_long = self.kind == "alarms" or self.who == "plain"
+        """The time for which it measures. Without bundles, the receipt window
+        needs a minute to grow."""
+        is_long = (self.kind == "alarms" or self.who == "plain"
+                   or self.size == RANDOM_SIZE)
         return 90 if is_long else PATHS[self.path].seconds
 
     def most_rate(self):
