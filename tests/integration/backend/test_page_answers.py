@@ -5,6 +5,7 @@
 tests use HTTP, a real SQLite and PostgreSQL, and hand-written messages."""
 import html
 import re
+import time
 from unittest import mock
 from urllib.parse import quote, urlencode
 
@@ -14,6 +15,8 @@ import scene
 import test_page
 from postbag_backend import report
 from postbag_backend.store import history
+from postbag_backend.web import metrics
+from postbag_backend.worker.heartbeat import Heartbeat
 from samples import health, message
 from test_page_history import ID, Case, fail
 
@@ -45,6 +48,21 @@ class Answers:
                 path = self.submit("/commands", name, "unl")
                 self.assertEqual(self.ids(path), [f"c{number}"])
                 self.assertEqual(len(self.names(f"/?q={quote(name)}")), 1)
+
+    def test_a_form_keeps_a_character_that_has_no_reference_in_html(self):
+        scene.store(self.db, message(1, gateway="a\x85b", id=ID))
+        self.assertIn("It has arrived",
+                      self.text(self.submit("/messages", "a\x85b", ID)))
+
+    def test_many_texts_match_as_each_does_alone(self):
+        usual = [*scene.WORLD_NAMES, *scene.ODD_NAMES, "ΟΔΟΣ", "Straße №１"]
+        korean = "".join(map(chr, range(0xac00, 0xac80)))
+        for texts in usual, [*usual, korean], [*usual, "ä\0b"], []:
+            for typed in (*texts, "strasse no1", "οδος", "backstube", "u200c",
+                          "\\u202e", "muller back"):
+                words = history.Words(typed)
+                self.assertEqual(words.select(texts),
+                                 list(filter(words.match, texts)), typed)
 
     def test_status_keeps_only_the_joiners_that_shape_a_name(self):
         for name in scene.WORLD_NAMES[:2]:
@@ -108,6 +126,27 @@ class Answers:
         self.assertEqual(self.names("/?show=unheard"), ["died"])
         self.assertIn("fine", self.names("/?q=lost+its+session"))
         self.assertIn('"fine",problem="lease"} 1', self.get("/metrics"))
+
+    def test_a_harmless_event_has_its_metric_in_a_large_fleet(self):
+        scene.receive(self.db, health(gateway="busy", pending=9),
+                      warned("crashed", "lease"))
+        self.assertIn('"crashed",problem="lease"} 1',
+                      metrics.of_database(self.db, 1))
+
+    def test_a_slow_heartbeat_makes_no_gateway_unknown(self):
+        self.sql("DELETE FROM postbag_worker")
+        heartbeat, run = Heartbeat("default"), self.db.run
+        heartbeat.note_connection()
+        time.sleep(0.01)  # The stored times are rounded.
+        scene.receive(self.db, health())
+
+        def run_late(sql, *values):
+            if "postbag_connection" in sql:
+                time.sleep(0.5)
+            return run(sql, *values)
+        with mock.patch.object(self.db, "run", run_late):
+            heartbeat.beat(self.db)
+        self.assertEqual(self.names("/?show=unheard"), [])
 
     def test_a_gateway_that_left_before_the_broker_died_keeps_its_remedy(self):
         scene.receive(self.db, health(), *(

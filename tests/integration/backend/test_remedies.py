@@ -48,19 +48,21 @@ class Status(test_command.Case):
         return subprocess.run([*test_command.PROGRAM, "status", *words],
                               capture_output=True, text=True, check=True)
 
-    def on_terminal(self, *words):
-        """As `status`, but standard error is a very wide terminal."""
+    def on_terminal(self, *words, stream="stderr"):
+        """As `status`, but this stream is a very wide terminal."""
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         done = subprocess.run(
-            [*test_command.PROGRAM, "status", *words], stdout=subprocess.PIPE,
-            stderr=theirs, text=True, check=True,
-            env={**os.environ, "COLUMNS": "999"})
+            [*test_command.PROGRAM, "status", *words], text=True, check=True,
+            env={**os.environ, "COLUMNS": "999"},
+            **{"stdout": subprocess.PIPE, "stderr": subprocess.PIPE,
+               stream: theirs})
         os.close(theirs)
-        done.stderr = ""
+        output = b""
         with contextlib.suppress(OSError):  # at the end of the output
             while part := os.read(ours, 4096):
-                done.stderr += part.decode()
+                output += part
+        setattr(done, stream, output.decode())
         return done
 
     def report(self, gateway, *problems):
@@ -85,6 +87,18 @@ class Status(test_command.Case):
         done = self.status()
         self.assertIn("dead", done.stdout)
         self.assertEqual(done.stderr, "")
+
+    def test_a_terminal_shows_no_ok_for_a_gateway_that_may_have_failed(self):
+        self.report("a")
+        self.report("b")
+        scene.listen(self.db)
+        with self.db.transaction():
+            self.db.run("UPDATE postbag_worker SET started_ms = {now} - 60000")
+            self.db.run("UPDATE postbag_gateway SET contact_ms = {now} - 70000"
+                        " WHERE name = 'b'")
+        self.assertRegex(self.on_terminal(stream="stdout").stdout,
+                         r"(?s)\nb +NOT KNOWN .*\na +OK .*\nNOT KNOWN: ")
+        self.assertRegex(self.status().stdout, r"\nb +OK .*\na +OK .*\n$")
 
     def test_a_command_names_only_a_single_gateway_with_a_plain_name(self):
         for names in ("*",), ("a;b",), ("--yes",), ("a`b`",), ("a", "b"):

@@ -5,11 +5,11 @@ from ..db.database import Database
 from .overview import Record
 
 
-def note(db: Database, worker: str, age_ms: int) -> None:
-    """Stores the age of a worker's connection."""
-    db.run("INSERT INTO postbag_connection VALUES (?, {now} - ?) ON CONFLICT"
+def note(db: Database, worker: str, connected_ms: int) -> None:
+    """Stores when a worker has connected, by the database's clock."""
+    db.run("INSERT INTO postbag_connection VALUES (?, ?) ON CONFLICT"
            " (worker) DO UPDATE SET connected_ms = excluded.connected_ms",
-           worker, age_ms)
+           worker, connected_ms)
 
 
 def read(db: Database) -> dict[str, int]:

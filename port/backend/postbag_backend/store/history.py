@@ -109,6 +109,8 @@ def of_messages(db: Database, place: Place, wanted: Filter,
     """One gateway's messages in this table. The words must be in the part of
     the topic that follows the gateway's prefix."""
     assert wanted.gateway is not None
+    if not db.run(f"SELECT 1 FROM {place.table} LIMIT 1"):
+        return Found([])  # Most of these tables are usually empty.
     gateway = db.storable(wanted.gateway)
     prefixes = _prefixes(db, gateway) if wanted.words else []
     wanted = replace(wanted, words=_without_prefix(wanted.words, prefixes))

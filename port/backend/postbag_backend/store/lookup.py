@@ -63,24 +63,32 @@ def names(db: Database, words: Words, is_thorough: bool) -> Names:
     shortest: list[str] = []
     for each in NAMES if is_thorough else NAMES[:1]:
         column = each.split()[0]
-        unusual += words.select({name for name, in db.run(
-            f"SELECT {each} {is_unusual(column)}") if isinstance(name, str)})
+        unusual += dict.fromkeys(words.select(_unusual_names(db, each)))
         condition, values = words.in_ascii(column)
         shortest += [name for name, in db.run(
             f"SELECT {each} {condition} ORDER BY length({column})"
             f" LIMIT {FEW_NAMES}", *values)]
     condition, values = words.in_ascii("gateway")
     found = shortest + unusual
-    if unusual:  # PostgreSQL hashes only the second form.
-        is_few = len(found) < FEW_NAMES
-        condition = (f"({condition} OR gateway " + (
-            "{among})" if is_few else "IN (SELECT value->>0 FROM {rows}))"))
-        values = *values, json_array(
-            unusual if is_few else ([each] for each in unusual))
+    if unusual:
+        among = "{among}" if len(found) < FEW_NAMES else "{among_many}"
+        condition = f"({condition} OR gateway {among})"
+        values = *values, json_array(unusual)
     exact = words.typed if words.typed in found else next(
         (name for name in sorted(found, key=len)[:FEW_NAMES]
          if fold(str(name)) == words.folded), None)
     return Names(len(found), condition, values, exact)
+
+
+def _unusual_names(db: Database, source: str) -> list[str]:
+    """One array is much quicker to fetch than a row for each name."""
+    column = source.split()[0]
+    (array,), = db.run(
+        f"SELECT CAST({{json_agg}}(CAST({column} AS text)) AS text)"
+        f" FROM (SELECT {source} {is_unusual(column)}) AS names")
+    if isinstance(array, bytes):  # SQLite can hold text that is not UTF-8.
+        array = array.decode(errors="replace")
+    return list(json.loads(array or "[]"))
 
 
 def is_reported(db: Database, problem: str) -> bool:

@@ -4,12 +4,14 @@
 Neither database can do that. So SQL decides for plain ASCII, and passes all
 other texts on to Python.
 """
+import itertools
 import unicodedata
-from collections.abc import Iterable
 
 from ..db.database import Row
 
 MAX_WORDS = 32
+ASCII = bytes(range(128))
+MAX_PASSES = 50  # So many calls of `replace` take as long as one `translate`.
 # Unicode does not split these into a letter and an accent.
 LETTERS = str.maketrans({
     "ø": "o", "ł": "l", "đ": "d", "ð": "d", "ħ": "h", "ı": "i", "æ": "ae",
@@ -37,6 +39,20 @@ FOLDING = Folding()
 def fold(text: str) -> str:
     """The text in lower case, without accents and invisible characters."""
     return " ".join(text.translate(FOLDING).split())
+
+
+def _translate_all(texts: list[str]) -> list[str]:
+    """Applies FOLDING to each text. Many texts together usually have few
+    characters to change, and replacing these is much quicker."""
+    joined = "\0".join(texts)
+    changes = {char: FOLDING[ord(char)] for char
+               in set(joined.encode().translate(None, ASCII).decode())
+               if FOLDING[ord(char)] != char}
+    if len(changes) > MAX_PASSES or joined.count("\0") != len(texts) - 1:
+        return [text.translate(FOLDING) for text in texts]
+    for char, folded in changes.items():
+        joined = joined.replace(char, folded)
+    return joined.encode().lower().decode().split("\0")
 
 
 def readings(typed: str) -> list[str]:
@@ -103,12 +119,16 @@ class Words:
         """Whether the text contains any of the words."""
         return any(map(self._form(text).__contains__, self._words))
 
-    def select(self, texts: Iterable[str]) -> list[str]:
+    def select(self, texts: list[str]) -> list[str]:
         """The texts that match. For many, this is quicker than `match`."""
-        found = [(self._form(text), text) for text in texts]
+        if "\\" in self.folded:
+            return list(filter(self.match, texts))
+        forms = _translate_all(texts)
         for word in self._words:
-            found = [each for each in found if word in each[0]]
-        return [text for _, text in found]
+            hits = [word in form for form in forms]
+            texts, forms = (list(itertools.compress(each, hits))
+                            for each in (texts, forms))
+        return texts
 
     def _form(self, text: str) -> str:
         if "\\" in self.folded:  # It may have been copied from the page.

@@ -22,7 +22,7 @@ def escape(value: object) -> str:
     """Spells out invisible characters, which could disguise a name."""
     if isinstance(value, Html):
         return value
-    return html.escape(shown("" if value is None else str(value)))
+    return "" if value is None else html.escape(shown(str(value)))
 
 
 def join(*parts: object) -> Html:
@@ -37,16 +37,17 @@ def tag(element: str, /, *children: object, **attributes: object) -> Html:
         for name, value in attributes.items() if value is not None])
     if element in VOID:
         return Html(f"<{start}>")
-    return Html(f"<{start}>{join(*children)}</{element}>")
+    return Html(f"<{start}>{''.join(map(escape, children))}</{element}>")
 
 
 @functools.lru_cache
 def _attribute(name: str, value: str) -> str:
-    """A form can submit the value, so it must stay exactly as it is."""
+    """A form can submit the value, so it must stay exactly as it is. A browser
+    would read a reference to a C1 control character as Windows-1252."""
     text = html.escape(value)
     if not text.isprintable():
-        text = "".join(char if char.isprintable() else f"&#{ord(char)};"
-                       for char in text)
+        text = "".join(char if char.isprintable() or "\x80" <= char <= "\x9f"
+                       else f"&#{ord(char)};" for char in text)
     return f' {name.strip("_").replace("_", "-")}="{text}"'
 
 
