@@ -46,7 +46,8 @@ def measure(rows):
                    check=True, capture_output=True)
     ini = Path("gw.ini")
     ini.write_text(re.sub(r"(?m)^max_bytes = .*", "max_bytes = unlimited",
-                          ini.read_text()))
+                          ini.read_text())
+                   + "[consumer mirror]\nfilter = gw/gw1/cmd/mirror\n")
     relay = rig.Process(".", "relay", ["postbag", "relay", "--config=gw.ini"])
     relay.wait_err("next try")  # It has turned receipts on.
     relay.end()

@@ -38,7 +38,7 @@ SCHEMA = """
 CREATE TABLE IF NOT EXISTS mirror_table(
     id INTEGER PRIMARY KEY, name TEXT UNIQUE, source TEXT, key TEXT,
     series TEXT, number INTEGER, version INTEGER, slots INTEGER,
-    swept_s INTEGER, reported_day INTEGER, problem TEXT) STRICT;
+    swept_s INTEGER, reported_day INTEGER, problem TEXT, place TEXT) STRICT;
 CREATE TABLE IF NOT EXISTS mirror_row(
     table_id INTEGER, key TEXT, slot INTEGER, hash BLOB,
     PRIMARY KEY (table_id, key)) STRICT, WITHOUT ROWID"""
@@ -149,18 +149,23 @@ class Source:
                           f" ORDER BY {', '.join(ordering)} LIMIT {count}",
                           *values)
 
-    def pages(self) -> Iterator[list[Row]]:
-        """Yields all rows, from the last to the first."""
+    def pages(self, start: str | None) -> Iterator[tuple[list[Row], str]]:
+        """Yields the rows from the last to the first, and with each page its
+        place.  A later call can go on from there, with that as `start`."""
         width = len(self.columns)
-        page = self.read_before((), PAGE)
-        while page:
-            yield [row[:width] for row in page]
+        place = json.loads(start or "[]", object_hook=lambda blob:
+                           bytes.fromhex(blob["hex"]))[:len(self.order)]
+        while True:
+            page: list[Row] = []
+            for depth in range(len(place), 0, -1) or [0]:
+                page += self.read_before(place[:depth], PAGE - len(page))
+            if page:
+                place = page[-1][width:]
+                yield ([row[:width] for row in page], json.dumps(
+                    place, default=lambda blob: {"hex": blob.hex()}))
             if len(page) < PAGE:
                 return
             time.sleep(PAUSE_S)
-            place, page = page[-1][width:], []
-            for depth in range(len(place), 0, -1):
-                page += self.read_before(place[:depth], PAGE - len(page))
 
     def key_of(self, row: Row) -> str:
         return to_json([tagged(value) for value in row[:len(self.key)]])
@@ -224,12 +229,23 @@ class Outbox:
         self.version = version
         self.note_version()
 
+    def void_series(self, command: postbag.Command) -> str:
+        """The server asks for this after a restore that we have missed."""
+        self.db.execute("UPDATE mirror_table SET key = NULL WHERE"
+                        " substr(series, 1, 12) = CAST(? AS TEXT)",
+                        (command.payload,))
+        return ""
+
     def check_options(self) -> None:
-        """The hashes would hide the loss of a message."""
+        """The hashes would hide the loss of a message, or a restore."""
         if self.options["schema_version"] < 2:
             raise Problem("receipts are off: start the relay with them")
         if self.options.get("overflow") == "drop_oldest":
             raise Problem("messages can be dropped: set overflow = reject")
+        if not any("mirror" in json.loads(value)
+                   for key, value in self.options.items()
+                   if key.startswith("consumers/")):
+            raise Problem("start the relay with the section [consumer mirror]")
 
     def check_room(self) -> None:
         """Keeps a backfill from crowding out other messages."""
@@ -254,7 +270,7 @@ class State(NamedTuple):
     id: int
     name: str
     source: str
-    key: str | None = None  # its columns, or None if the hashes are void
+    key: str | None = None  # with the topic, or None if the hashes are void
     series: str = ""  # its id, followed by those of the series before it
     number: int = 0  # of the last message in the series
     version: int = 0
@@ -262,6 +278,7 @@ class State(NamedTuple):
     swept_s: int | None = None  # None makes a sweep due
     reported_day: int | None = None
     problem: str | None = None
+    place: str | None = None  # where an interrupted backfill goes on
 
 
 class Seen:
@@ -326,13 +343,14 @@ class Series:
             time.sleep(PAUSE_S)
         ids = [os.urandom(6).hex(), *self.state.series.split()[:3]]
         self.save(source=source, key="", series=" ".join(ids), number=0,
-                  slots=0, swept_s=None, reported_day=None, problem=None)
+                  slots=0, swept_s=None, reported_day=None, problem=None,
+                  place=None)
 
     def put(self, members: dict[str, object], changes: Sequence[Change] = (),
             **fields: Any) -> bool:
         """Puts the next message, unless it is too large."""
         number = self.state.number + 1
-        # By the clock, versions grow even if DB-mirror was restored too.
+        # The clock helps the server to notice a restore of DB-mirror too.
         version = max(self.outbox.noted + 1, int(time.time() * 1000))
         payload = to_json({
             "table": self.state.name, "series": self.state.series.split(),
@@ -419,23 +437,33 @@ class Mirror:
                 changes[key] = Change(key, slot, new, row)
         return list(changes.values())
 
-    def scan(self, is_sweep: bool) -> Seen | None:
+    def scan(self, is_sweep: bool, start: str | None = None) -> Seen | None:
         """A look stops after a page whose oldest row is unchanged, and then
         returns None.  Otherwise this returns the rows that it has met."""
         seen = Seen()
-        for number, page in enumerate(self.source.pages()):
+        for number, (page, place) in enumerate(self.source.pages(start)):
             changes = self.compare(page, seen)
+            new = [each for each in changes
+                   if each.slot >= self.series.state.slots]
+            if start:  # A known key may belong to a row that was skipped.
+                changes = new
             is_last = len(page) < PAGE
             goes_on = is_sweep or (changes and changes[-1].row is page[-1])
             if changes:
-                if number > 0:
+                if number > 0 or start:
                     self.series.outbox.check_room()
                 # If this run is interrupted, the next must sweep.
-                fields = {"swept_s": None} if goes_on and not is_last else {}
+                fields: dict[str, object] = {}
+                if goes_on and not is_last:
+                    fields["swept_s"] = None
+                    if is_sweep and new:
+                        fields["place"] = place
                 for change in self.send(changes, **fields):
                     seen.add(change.slot)
             if not (goes_on or is_last):
                 return None
+        if is_sweep:
+            self.series.save(place=None)
         return seen
 
     def send_deletions(self, seen: Seen) -> None:
@@ -453,10 +481,14 @@ class Mirror:
                 self.send(gone)
 
     def run(self, sweep_s: int) -> None:
-        series, key = self.series, to_json(self.source.key)
+        series = self.series  # Under another name, the server has no rows.
+        key = to_json([series.outbox.topic, *self.source.key])
         if series.state.key not in ("", key):
             series.restart(series.state.source)
         series.save(key=key)
+        if series.state.place:  # The sweep below follows the backfill's end.
+            self.scan(is_sweep=False)
+            self.scan(is_sweep=True, start=series.state.place)
         swept_s, now_s = series.state.swept_s, int(time.time())
         is_sweep = swept_s is None or not 0 <= now_s - swept_s < sweep_s
         seen = self.scan(is_sweep)
@@ -519,6 +551,9 @@ def arguments() -> argparse.Namespace:
 def main() -> int:
     args, codes = arguments(), {0}
     outbox = Outbox(*postbag.read_config(args.config))
+    inbox = postbag.Inbox(outbox.db).on("mirror", outbox.void_series)
+    while inbox.step():
+        pass
     for table in args.tables:
         try:
             if problem := mirror(outbox, table, args):

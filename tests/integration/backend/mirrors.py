@@ -74,6 +74,8 @@ def copy_database(source, target):
 class Case(test_command.Case):
     """The gateway is `gw1`, and the server's database is SQLite."""
     source = "program #1?.db"
+    consumer = ("yield_to_narrower = 1\n"
+                "[consumer mirror]\nfilter = gw/gw1/cmd/mirror\n")
 
     def setUp(self):
         super().setUp()
@@ -103,7 +105,7 @@ class Case(test_command.Case):
     def start_relay(self, port, *options):
         Path("gw1.ini").write_text(fleet.GATEWAY_CONFIG.format(
             name="gw1", port=port, version=5, window=500,
-            options="\n".join([*rig.LAST_LIFE, *options])))
+            options="\n".join([*rig.LAST_LIFE, *options])) + self.consumer)
         if not os.path.exists("gw1.db"):
             self.call("init", "gw1.db", program=[rig.COMMAND])
         relay = self.keep(rig.Process(self.folder, "relay", [
@@ -111,6 +113,9 @@ class Case(test_command.Case):
         rig.wait_for(lambda: self.on_gateway(
             "SELECT value FROM outbox_meta WHERE key = 'schema_version'")
             == [(2,)], "receipts are on")
+        rig.wait_for(lambda: self.on_gateway(
+            "SELECT 1 FROM outbox_meta WHERE key = 'consumers/main'"),
+            "the consumers are stored")
         return relay
 
     def on_gateway(self, sql, *values):

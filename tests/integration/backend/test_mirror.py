@@ -68,8 +68,21 @@ class Case(mirrors.Case):
         deliver(mirror_handler.handle, self.server, *messages)
         return messages
 
+    def carry_commands(self):
+        """Is a mock of the worker and relay. Returns the commands' number."""
+        rows = self.server.execute(
+            "UPDATE postbag_command SET state = 'answered'"
+            " WHERE state = 'waiting' RETURNING id, name, payload").fetchall()
+        for row in rows:
+            self.on_gateway(
+                "INSERT INTO inbox(consumer, id, topic, payload, received_ms,"
+                " content_hash) VALUES ('mirror', ?, 'gw/gw1/cmd/' || ?, ?, 0,"
+                " zeroblob(32))", *row)
+        return len(rows)
+
     def sync(self, *words, **options):
         """Sweeps, and asserts that the copy of `t` is equal to its source."""
+        self.carry_commands()
         self.script("t", "--sweep=0", *words, **options)
         messages = self.deliver()
         self.assertEqual(self.in_copy("t"), self.in_source("t"))
@@ -149,6 +162,7 @@ class Values(Case):
             self.assertEqual(self.in_copy("t", deleted=True),
                              ["[('id', 1), ('v', 2)]"])
             self.assertEqual(self.status()["t"], WELL)
+            self.assertEqual(self.carry_commands(), 0)
             self.server.execute("ROLLBACK")
 
     def test_look_that_finds_nothing_writes_nothing(self):
@@ -178,11 +192,12 @@ class Values(Case):
         self.assertEqual(self.in_copy("t"), self.in_source("t", ["password"]))
         self.assertEqual(self.status()["t"][0], "no such column: secret")
 
-    def test_handler_refuses_bad_messages_and_keeps_other_topics(self):
+    def test_handler_refuses_bad_messages_and_ignores_other_topics(self):
         self.create(rows=1)
         self.script("t")
         good = json.loads(self.take()[0].payload)
         for members in ({"table": "other"}, {"version": 2**44},
+                        {"series": ["x" * 300]},
                         {"rows": [[1]]}, {"rows": [[1, "\0"]]},
                         {"rows": [[1, float("nan")]]}):
             with self.assertRaises((ValueError, LookupError)):
@@ -193,8 +208,7 @@ class Values(Case):
             self.assertRaises(ValueError, mirror_handler.schema, "u", copy)
         self.deliver([Message("gw1", "gw/gw1/evt/mirror", {"id": "1"}, b"x")])
         self.assertEqual(self.server.execute(
-            "SELECT topic, payload FROM postbag_message").fetchall(),
-            [("gw/gw1/evt/mirror", b"x")])
+            "SELECT topic FROM postbag_message").fetchall(), [])
 
 
 class Faults(Case):
@@ -230,6 +244,19 @@ class Faults(Case):
         self.sync()
         self.sync("--key", "t", "v")
         self.assertEqual(len(self.in_copy("t", deleted=True)), 3)
+
+    def test_renamed_or_cloned_gateway_sends_all_rows(self):
+        self.create(rows=3)
+        self.script("t")
+        self.take()
+        ini = Path("gw1.ini")
+        ini.write_text(ini.read_text().replace("/gw1", "/gw2")
+                       .replace("client_id = gw1", "client_id = gw2"))
+        self.script("t")
+        self.deliver([Message("gw2", each.topic, {}, each.payload)
+                      for each in self.take()])
+        self.assertEqual(self.in_copy("t"), self.in_source("t"))
+        self.assertEqual(self.status()["t"], WELL)
 
     def test_copy_follows_each_kind_of_restore_with_any_clock(self):
         self.create()
@@ -272,23 +299,29 @@ class Faults(Case):
             self.add(1)
             self.sync(offset_s=UNSET_S)
 
-    def test_restored_disk_image_shows_on_the_server(self):
-        self.create(rows=2)
-        self.sync()
-        mirrors.copy_database("gw1.db", "copy")
-        shutil.copy("gw1.db-mirror", "witness")
-        for _ in range(2):
-            self.add(1)
-            self.sync()
-        mirrors.copy_database("copy", "gw1.db")
-        shutil.copy("witness", "gw1.db-mirror")
-        self.program.execute("DELETE FROM t WHERE id = 4")
-        self.program.execute("UPDATE t SET v = 'new' WHERE id = 3")
-        self.script("t")
-        self.deliver()
-        self.assertIn("[('id', 3), ('v', 'new')]", self.in_copy("t"))
-        self.assertEqual(self.status()["t"], (None, -1, True))
-        self.sync("--resend")
+    def test_copy_follows_a_restored_disk_image(self):
+        """With `lost` messages, the restored gateway first fills their gap."""
+        self.create(rows=1)
+        for lost, offset_s in (0, 0), (0, UNSET_S), (2, 86400):
+            with self.subTest(lost=lost, offset_s=offset_s):
+                self.sync()
+                for name in "gw1.db", self.source:
+                    mirrors.copy_database(name, name + ".copy")
+                shutil.copy("gw1.db-mirror", "witness")
+                for _ in range(3):
+                    self.program.execute("UPDATE t SET v = random()")
+                    self.add(1)
+                    self.script("t")
+                self.deliver(self.take()[lost:])
+                for name in "gw1.db", self.source:
+                    mirrors.copy_database(name + ".copy", name)
+                shutil.copy("witness", "gw1.db-mirror")
+                if not offset_s:  # Otherwise, only the daily report is sent.
+                    self.add(1)
+                self.script("t", offset_s=offset_s)
+                self.deliver()
+                self.sync(offset_s=offset_s)
+                self.assertEqual(self.carry_commands(), 0)
 
     def test_lost_message_shows_on_the_server_and_a_resend_repairs_it(self):
         self.create(rows=300)
@@ -301,7 +334,7 @@ class Faults(Case):
         self.deliver([lost])
         self.assertEqual(self.in_copy("t"), self.in_source("t"))
 
-    def test_series_that_arrives_late_does_not_replace_a_newer_one(self):
+    def test_copy_ends_right_if_an_old_series_arrives_late(self):
         self.create(rows=2)
         self.script("t")
         first = self.take()
@@ -314,12 +347,14 @@ class Faults(Case):
         self.program.execute("DELETE FROM t WHERE id = 1")
         self.script("t", "--resend")
         third = self.take()
-        # The second is known from the third, and the first only by its time.
-        for messages, year in (third, 2025), (second, 2026), (first, 2024):
-            for each in messages:
-                each.attributes["time"] = f"{year}-01-01T00:00:00Z"
+        for messages in third, second:  # The third names the second.
             self.deliver(messages)
             self.assertEqual(self.in_copy("t"), self.in_source("t"))
+        self.carry_commands()
+        self.script("t")
+        self.assertEqual(self.take(), [])
+        self.deliver(first)
+        self.sync()
 
     def test_kill_before_any_statement_neither_skips_nor_repeats_a_row(self):
         self.create(rows=1)
@@ -436,6 +471,9 @@ class Faults(Case):
             path.unlink()
         self.call("init", "gw1.db", program=[rig.COMMAND])
         self.assertIn("receipts are off", self.script("t", code=1))
+        self.consumer = ""
+        self.start_relay(rig.refusing_port()).end()
+        self.assertIn("[consumer mirror]", self.script("t", code=1))
         self.deliver()
         self.assertEqual(self.in_copy("t"), [])
 
@@ -451,6 +489,27 @@ class Faults(Case):
         self.assertIn("[('id', 5001), ('v', 'newest')]", self.in_copy("t"))
         self.set_option("max_bytes=10000000")
         self.sync()
+
+    def test_backfill_reads_each_row_about_twice_however_many_runs(self):
+        self.create(columns="(v PRIMARY KEY, w) WITHOUT ROWID")
+        self.add(40 * 256, value="randomblob(8)")
+        pauses = []
+
+        def room_for_a_page(outbox):  # a mock of a slow link
+            if outbox.room < -10000:
+                raise mirror.postbag.OutboxFull
+        with mock.patch("mirror.Outbox.check_room", room_for_a_page):
+            for runs in range(1, 100):
+                if self.during_pause(lambda: pauses.append(1)) == 0:
+                    break
+                self.program.execute(
+                    "UPDATE t SET w = ? WHERE v = (SELECT v FROM t"
+                    " ORDER BY v DESC LIMIT 1 OFFSET 300)", [runs])
+        self.assertGreater(runs, 10)
+        self.assertLess(len(pauses), 3 * 40)
+        self.deliver()
+        self.assertEqual(self.in_copy("t"), self.in_source("t"))
+        self.assertEqual(self.status()["t"], WELL)
 
     def test_rows_that_do_not_fit_in_the_outbox_are_sent_later(self):
         self.create(rows=1)

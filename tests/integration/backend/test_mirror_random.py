@@ -153,6 +153,13 @@ class Mix(mirrors.Case):
     def restore_both(self):
         self.restore(["gw1.db", self.source])
 
+    def restore_image(self):
+        """Nothing on the gateway reveals this restore."""
+        self.finish(self.script(), 0, 75)
+        witness = Path("gw1.db-mirror").read_bytes()
+        self.restore_both()
+        Path("gw1.db-mirror").write_bytes(witness)
+
     def lose_files(self):
         self.relay.kill()
         for path in Path().glob("gw1.db*"):
@@ -161,6 +168,7 @@ class Mix(mirrors.Case):
 
     def converge(self):
         def has_sent_all():
+            self.offset_s += 86400  # An idle table reports once a day.
             script = self.start_script(*WORDS, "--sweep=0",
                                        offset_s=self.offset_s)
             self.finish(script, 0, 75)
@@ -171,14 +179,14 @@ class Mix(mirrors.Case):
                     and all(self.in_copy(table) == self.in_source(table)
                             for table in TABLES))
         # The relay can wait for minutes before it repeats a lost message.
-        rig.wait_for(has_sent_all, "all rows are put", 400, interval=1)
-        rig.wait_for(is_equal, "the copies are equal", 400, interval=0.3)
+        rig.wait_for(lambda: has_sent_all() and is_equal(),
+                     "the copies are equal", 800, interval=2)
 
     def mix(self, rounds, *more):
         for _ in range(rounds):
             faults = [self.kill_script, self.kill_relay, self.kill_broker,
                       self.kill_worker, self.fill_outbox, self.restore_both,
-                      *more]
+                      self.restore_image, *more]
             self.random.shuffle(faults)
             for fault in faults:
                 self.change()

@@ -3,7 +3,7 @@
 """Keeps the copies of the tables that gateways send with mirror.py.
 
     mirror_handler.py TABLE COPY   prints the SQL that creates a table's copy
-    postbag-backend run ... --handler mirror_handler:handle
+    postbag-backend run ... --consumer mirror --handler mirror_handler:handle
 
 A message is a JSON object on gw/NAME/mirror.  It has `table`, `series` (its
 id, and then those that it replaces), its `number` within the series, a growing
@@ -12,6 +12,9 @@ id, and then those that it replaces), its `number` within the series, a growing
 - `key` and `columns`, which are lists of names, and the values in `rows`;
 - `key`, and the keys' values in `deleted`;
 - `problem`, and `swept`, which says that all rows have been sent.
+
+The command `mirror` names a series that cannot keep the copy right. If that is
+the gateway's present series, it starts a new one, with all rows.
 
 Nothing from a gateway becomes a part of an SQL statement.
 """
@@ -33,7 +36,8 @@ SCHEMA = """BEGIN;
 CREATE TABLE IF NOT EXISTS mirror_copy(
     name text PRIMARY KEY, copy text NOT NULL);
 CREATE TABLE IF NOT EXISTS mirror_series(
-    gateway text, name text, id text, rank bigint NOT NULL, time_ms bigint,
+    gateway text, name text, id text, rank bigint NOT NULL,
+    newest bigint NOT NULL DEFAULT 0,
     highest bigint NOT NULL DEFAULT 0, received bigint NOT NULL DEFAULT 0,
     reported bigint NOT NULL DEFAULT 0, problem text, swept_ms bigint,
     is_complete boolean NOT NULL DEFAULT false,
@@ -71,27 +75,49 @@ def key_text(names: list[str], values: list[object]) -> str:
             else hashlib.sha256(data).hexdigest())
 
 
-def rank_series(db: Any, message: Message, name: str,
+def ask_to_replace(db: Any, gateway: str, series: str) -> None:
+    key = f"mirror {series}"
+    run(db, "INSERT INTO postbag_command(gateway, name, key, payload)"
+        " SELECT ?, 'mirror', ?, ? WHERE NOT EXISTS (SELECT 1 FROM"
+        " postbag_command WHERE gateway = ? AND key = ? AND"
+        " state = 'waiting')", gateway, key, series.encode(), gateway, key)
+
+
+def rank_series(db: Any, gateway: str, name: str,
                 ids: list[str]) -> tuple[int, int]:
-    """Returns the rank of the message's series, and the highest rank of a
-    complete series.  An unknown series is the newest, unless trusted times
-    show that it is only late, as after `dead retry`."""
-    known = run(db, "SELECT id, rank, time_ms, is_complete FROM mirror_series"
-                " WHERE gateway = ? AND name = ?", message.gateway,
+    """Returns the rank of the series `ids[0]`, and the highest rank of a
+    complete series.  An unknown series counts as the newest.  It may only be
+    late, so the gateway must replace an outranked one if it still uses it."""
+    known = run(db, "SELECT id, rank, is_complete FROM mirror_series WHERE"
+                " gateway = ? AND name = ? ORDER BY rank", gateway,
                 name).fetchall()
     ranks = {row[0]: row[1] for row in known}
-    time_ms = None
-    if message.time and message.time_quality in (None, "server"):
-        time_ms = int(min(message.time.timestamp(), time.time()) * 1000)
-    is_late = time_ms is not None and any(
-        (row[2] or 0) > time_ms for row in known if row[0] not in ids)
+    top = known[-1][0] if known else ids[0]
+    if ids[0] in ranks and ids[0] != top:
+        ask_to_replace(db, gateway, ids[0])
+    elif top not in ids:
+        ask_to_replace(db, gateway, top)
     for each in [] if ids[0] in ranks else reversed(ids[:4]):
         if each not in ranks:
-            ranks[each] = 0 if is_late else max([0, *ranks.values()]) + 1
-            run(db, "INSERT INTO mirror_series(gateway, name, id, rank,"
-                " time_ms) VALUES (?, ?, ?, ?, ?)", message.gateway, name,
-                each, ranks[each], time_ms if each == ids[0] else None)
-    return ranks[ids[0]], max([0, *(row[1] for row in known if row[3])])
+            ranks[each] = len(ranks) + 1
+            run(db, "INSERT INTO mirror_series(gateway, name, id, rank)"
+                " VALUES (?, ?, ?, ?)", gateway, name, each, ranks[each])
+    return ranks[ids[0]], max([0, *(row[1] for row in known if row[2])])
+
+
+def count(db: Any, series: tuple[str, str, str], number: int,
+          version: int) -> None:
+    """A series has each number once, and its versions grow with its numbers.
+    Otherwise the gateway was restored unnoticed, as from a disk image."""
+    received, highest, newest = run(
+        db, "SELECT received, highest, newest FROM mirror_series"
+        f" WHERE {SERIES}", *series).fetchone()
+    if (number <= highest <= received or number == highest
+            or (number > highest) != (version > newest)):
+        ask_to_replace(db, series[0], series[2])
+    run(db, "UPDATE mirror_series SET received = ?, highest = ?, newest = ?"
+        f" WHERE {SERIES}", received + 1, max(highest, number),
+        max(newest, version), *series)
 
 
 def write_rows(db: Any, copy: str, gateway: str, body: dict[str, Any],
@@ -119,13 +145,17 @@ def write_rows(db: Any, copy: str, gateway: str, body: dict[str, Any],
                 *(value for row in changes for value in (gateway, *row)))
 
 
-def apply(db: Any, message: Message) -> None:
-    """Call this from your own handler for the topic gw/NAME/mirror."""
+def handle(db: Any, message: Message) -> None:
+    """Ignores other topics.  Your own handler can call this too."""
+    if message.topic != f"gw/{message.gateway}/mirror":
+        return
     gateway, body = message.gateway, json.loads(message.payload)
     name, number, version = body["table"], body["number"], body["version"]
     if not (type(number) is type(version) is int
             and 0 < number <= version < 1 << VERSION_BITS):
         raise ValueError("the number or version is out of range")
+    if not all(re.fullmatch("[0-9a-f]{12}", each) for each in body["series"]):
+        raise ValueError("a series' id is malformed")
     found = run(db, "SELECT copy FROM mirror_copy WHERE name = ?",
                 name).fetchone()
     if not found:
@@ -134,7 +164,7 @@ def apply(db: Any, message: Message) -> None:
     if not isinstance(db, sqlite3.Connection):  # Shared workers take turns.
         run(db, "SELECT pg_advisory_xact_lock(hashtextextended(?, 0))",
             f"mirror {gateway}")
-    rank, complete_rank = rank_series(db, message, name, body["series"])
+    rank, complete_rank = rank_series(db, gateway, name, body["series"])
     series = gateway, name, body["series"][0]
     if "key" in body:
         write_rows(db, found[0], gateway, body, rank << VERSION_BITS | version,
@@ -145,9 +175,7 @@ def apply(db: Any, message: Message) -> None:
             *series, version)
         run(db, f"UPDATE mirror_series SET swept_ms = ? WHERE {SERIES} AND ?",
             int(time.time() * 1000), *series, bool(body["swept"]))
-    run(db, "UPDATE mirror_series SET received = received + 1, highest = CASE"
-        f" WHEN highest < ? THEN ? ELSE highest END WHERE {SERIES}", number,
-        number, *series)
+    count(db, series, number, version)
     # Once a series has brought all rows, those of earlier ones are gone.
     if run(db, f"UPDATE mirror_series SET is_complete = true WHERE {SERIES}"
            " AND NOT is_complete AND swept_ms IS NOT NULL"
@@ -162,18 +190,6 @@ def apply(db: Any, message: Message) -> None:
         " DO UPDATE SET problem = excluded.problem,"
         " missing = excluded.missing, swept_ms = excluded.swept_ms",
         gateway, name)
-
-
-def handle(db: Any, message: Message) -> None:
-    """Stores all other messages as a worker without a handler does."""
-    if message.topic == f"gw/{message.gateway}/mirror":
-        apply(db, message)
-    else:
-        run(db, "INSERT INTO postbag_message(gateway, topic, source, id,"
-            " unprotected, attributes, payload) VALUES (?, ?, ?, ?, ?, ?, ?)",
-            message.gateway, message.topic, message.source, message.id,
-            message.id is None, json.dumps(message.attributes),
-            message.payload)
 
 
 def schema(name: str, copy: str) -> str:
