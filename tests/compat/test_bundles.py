@@ -3,6 +3,7 @@
 """Tests the fallback of either side to the last release, by the steps of
 docs/upgrading.md, for a gateway that has sent bundles."""
 import configparser
+import json
 import os
 import subprocess
 
@@ -15,6 +16,7 @@ import rig
 import test_receipts
 
 TODAY = release.HERE.parents[1]
+OLD_WINDOW = 500
 SHORT_TIMES = {"batch_wait_ms": "100", "receipt_s": "1", "ack_delay_ms": "10",
                "start_jitter_ms": "1"}
 PUT = """INSERT INTO outbox(topic, key, payload)
@@ -40,6 +42,10 @@ def without_bundles(config):
     return config
 
 
+def acknowledge(link, number):
+    link.down.put(mqttwire.packet(mqttwire.PUBACK, 0, number.to_bytes(2)))
+
+
 class Link(faultproxy.Proxy):
     """Gives each bundle the current `fate`, and counts them by it. A bundle
     that is "lost" gets a PUBACK, and one that stays "in flight" gets none."""
@@ -55,20 +61,35 @@ class Link(faultproxy.Proxy):
             return False
         fate = self.fate
         if fate == "lost":
-            link.down.put(
-                mqttwire.packet(mqttwire.PUBACK, 0, number.to_bytes(2)))
+            acknowledge(link, number)
         self.count[fate] += 1
         return fate != "passed"
 
 
+class LosesAllOnceFast(Link):
+    """Loses all bundles and questions, from the first question that is larger
+    than the last release's receipt window."""
+
+    def from_client(self, link, first, body):
+        if first >> 4 == mqttwire.PUBLISH and b'"ask":[[' in body:
+            _, number, _, text = mqttwire.Reader(body).publish(first)
+            if self.fate == "lost" or OLD_WINDOW < sum(
+                    last - low + 1 for low, last in json.loads(text)["ask"]):
+                self.fate = "lost"
+                acknowledge(link, number)
+                return True
+        return super().from_client(link, first, body)
+
+
 class Case(released.Case):
     version = "5"
+    link_class = Link
 
     def setUp(self):
         super().setUp()
         self.old = released.command()
         self.mosquitto = self.broker()
-        self.link = Link(self.mosquitto.port)
+        self.link = self.link_class(self.mosquitto.port)
         self.addCleanup(self.link.close)
         self.backend = os.path.join(self.folder, "backend.db")
         self.puts = self.workers = 0
@@ -220,6 +241,23 @@ class Fallback(Case):
 
 class Fallback311(Fallback):
     version = "3.1.1"
+
+
+class LargeWindow(Case):
+    link_class = LosesAllOnceFast
+
+    def test_gateway_falls_back_with_more_unconfirmed_than_its_window(self):
+        self.start_worker(TODAY)
+        config, _ = self.set_up(rig.COMMAND, "new.ini")
+        self.db = self.database()
+        self.put(8000)
+        relay = self.start_relay(rig.COMMAND, config)
+        rig.wait_for(lambda: self.link.count["lost"], "a lost bundle")
+        relay.kill()
+        self.assertGreater(self.status()["unconfirmed"], OLD_WINDOW)
+        config["mqtt"]["uri"] = self.mosquitto.uri()
+        self.start_relay(self.old, without_bundles(config))
+        self.assert_each_is_stored_once()
 
 
 if __name__ == "__main__":

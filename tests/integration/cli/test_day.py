@@ -98,9 +98,11 @@ class Case(CliTest):
         for file in sorted(ROOT.glob("boards/*/board.conf")):
             yield file.parent.name, merged(with_receipts(PRODUCTION),
                                            file.read_text())
-        for n, (name, *flags) in enumerate(itertools.product(
-                ("gw1", "${device}"), ("--no-receipts", "--receipts"),
-                ("", "--metered"))):
+        for n, (name, *flags) in enumerate([
+                *itertools.product(
+                    ("gw1", "${device}"), ("--no-receipts", "--receipts"),
+                    ("", "--metered")),
+                ("gw1", "--remote", "--metered")]):
             file = pathlib.Path(self.path(f"setup{n}.ini"))
             result = self.run_cli(
                 "setup", "tcp://127.0.0.1:1883", "--offline", "--name", name,
@@ -142,7 +144,8 @@ class Case(CliTest):
         self.assertEqual({topic[:7] for _, topic in run.topics} - {"gw/gw1/"},
                          set())
         if reading_s != IDLE:
-            self.assertTrue(run.sent("/data/level") and run.sent("/evt/alarm"))
+            bulk = "/bundle" if "\nbundle_topic" in text else "/data/level"
+            self.assertTrue(run.sent(bulk) and run.sent("/evt/alarm"))
             self.assertEqual(bool(run.sent("/res/backend")),
                              "\n[consumer" in text)
             self.assertEqual(bool(run.sent("/ask")),
