@@ -70,8 +70,10 @@ class Alarm:
 
 def with_name(text: str, gateway: str) -> str:
     """Puts the gateway in the place of NAME, if that is safe in a shell."""
-    return (text.replace("NAME", gateway) if PLAIN_NAME.fullmatch(gateway)
-            else text)
+    if PLAIN_NAME.fullmatch(gateway):
+        return text.replace("NAME", gateway)
+    return text + " For NAME, put in the gateway's name, in quotes." * bool(
+        gateway and "NAME" in text)
 
 
 def read(link: Callable[[re.Match[str]], str] = lambda found: found[1]

@@ -176,6 +176,33 @@ class Answers:
                 self.assertIn(part, text)
             self.assertNotIn("crashed", text)
 
+    def test_dropped_messages_show_on_a_healthy_gateway_s_pages(self):
+        scene.store(self.db, health(held=0, dead=0, dropped=1))
+        self.assertRegex(self.text("/gateway?name=a"),
+                         "No present problem .* 1 dropped message .* Commands")
+        self.assertIn("will not arrive", self.text("/message?gateway=a&id=x"))
+        self.assertRegex(self.search("dropped"), "not searched .* dropped")
+
+    def test_a_search_for_absent_gateways_has_those_that_may_be(self):
+        scene.receive(self.db, health(),
+                      health(gateway="died", interval_s=600),
+                      health(gateway="left"), health("offline", "left"))
+        self.sql("UPDATE postbag_gateway SET contact_ms = contact_ms - 90000"
+                 " WHERE name = 'died'")
+        self.sql("UPDATE postbag_worker SET started_ms = {now} - 80000")
+        for typed in "offline", "away", "not+connected", "disconnected":
+            self.assertEqual(self.names(f"/?q={typed}"), ["left", "died"])
+        self.assertEqual(self.names(self.follow(
+            "/?show=away", "1 more gateway")), ["died"])
+        self.assertIn("reports every 10 min", self.text("/gateway?name=died"))
+
+    def test_a_search_takes_another_keyboard_and_an_id_in_a_sentence(self):
+        name = scene.WORLD_NAMES[0]
+        scene.store(self.db, message(1, gateway=name, id=ID))
+        typed = name.replace("\u06cc", "\u064a").replace("۱۲", "12")
+        self.assertEqual(len(self.names(f"/?q={quote(typed)}")), 1)
+        self.assertIn("has arrived", self.search(f"id: {ID}, please"))
+
     def test_a_search_says_what_it_has_left_out(self):
         scene.store(self.db, message(1, gateway="dosed", subtopic="sale"))
         self.order("c", name="dose")

@@ -129,6 +129,19 @@ class Stories(Server):
                  " away_after_ms = NULL")
         self.assert_blames("is silent.* power and link")
 
+    def test_a_reported_cause_comes_before_a_possible_one(self):
+        self.send()
+        self.receive(health(inbox=MARK, problems={"paused": "WARNING"}))
+        self.sql("UPDATE postbag_gateway SET contact_ms = contact_ms - 9000")
+        self.sql("UPDATE postbag_worker SET started_ms = {now} - 5000")
+        self.assert_blames("may have run. The gateway reports: .* has paused")
+
+    def test_no_handler_is_promised_for_a_command_that_can_be_dead(self):
+        self.send()
+        self.expire()
+        self.answer(*self.ask(), {"command": "stored"})
+        self.assert_says("may never come.* expired .* inspect a .* is dead")
+
     def test_each_verdict_has_its_own_words(self):
         for name, answer, pattern in (
                 ('"é', {"command": "withdrawn"}, "never got this command"),
@@ -150,12 +163,14 @@ class Stories(Server):
 
     def test_each_reply_has_its_own_words(self):
         for name, members, pattern in (
-                ("done", {}, r"Has it run\? Yes.* may only have stored"),
+                ("done", {}, r"Has it run\? Yes.* may only have stored"
+                 ".* does not show the reply"),
                 ("no", {"status": "rejected"},
                  "refused it.* ordinary handler.* refund it if it is an act"),
                 ("late", {"status": "expired"}, "did not start it in time"),
                 ("part", {"status": "expired", "reason": "its work had begun"},
-                 "Perhaps.* reply has already come.* check the machine")):
+                 "Perhaps.* reply has already come.* check the machine"
+                 ".* need not wait")):
             self.send(name)
             self.receive(reply(name, **members))
             self.assert_says(pattern, name)

@@ -26,12 +26,12 @@ MOST = 50
 FEW_NAMES = 11
 MAY_BE_ENCODED = """name COLLATE "C" ~ '[^A-Za-z0-9._-]'"""
 # The sources of status_view.GATEWAYS, each with its column for the name.
-NAMES = ("name FROM postbag_gateway WHERE",
-         "gateway FROM postbag_command WHERE state = 'waiting' AND",
-         "gateway FROM postbag_command WHERE state = 'unknown' AND",
-         "gateway FROM postbag_dead WHERE",
-         "gateway FROM postbag_consumer_dead WHERE",
-         "gateway FROM postbag_postponed WHERE")
+REGISTERED = ("name FROM postbag_gateway WHERE",)
+MENTIONED = ("gateway FROM postbag_command WHERE state = 'waiting' AND",
+             "gateway FROM postbag_command WHERE state = 'unknown' AND",
+             "gateway FROM postbag_dead WHERE",
+             "gateway FROM postbag_consumer_dead WHERE",
+             "gateway FROM postbag_postponed WHERE")
 # This is ids.digest for each gateway. PostgreSQL sorts the array, and so reads
 # each page of the index at most once.
 PROBE = f"""SELECT name FROM postbag_gateway WHERE number IN (
@@ -57,11 +57,11 @@ class Key(NamedTuple):
     id: str
 
 
-def names(db: Database, words: Words, is_thorough: bool) -> Names:
-    """Unless `is_thorough`, it counts only registered gateways."""
+def names(db: Database, words: Words, sources: tuple[str, ...]) -> Names:
+    """It counts only the names in these sources, such as REGISTERED."""
     unusual: list[str] = []
     shortest: list[str] = []
-    for each in NAMES if is_thorough else NAMES[:1]:
+    for each in sources:
         column = each.split()[0]
         unusual += dict.fromkeys(words.select(_unusual_names(db, each)))
         condition, values = words.in_ascii(column)

@@ -15,7 +15,10 @@ MAX_PASSES = 50  # So many calls of `replace` take as long as one `translate`.
 # Unicode does not split these into a letter and an accent.
 LETTERS = str.maketrans({
     "ø": "o", "ł": "l", "đ": "d", "ð": "d", "ħ": "h", "ı": "i", "æ": "ae",
-    "œ": "oe", "þ": "th", "’": "'", **dict.fromkeys("‐‑‒–—−", "-")})
+    "œ": "oe", "þ": "th", "’": "'", **dict.fromkeys("‐‑‒–—−", "-"),
+    # Arabic and Persian keyboards differ in yeh, kaf and the digits.
+    "\u064a": "\u06cc", "\u0643": "\u06a9",
+    **{chr(zero + n): str(n) for zero in (0x660, 0x6f0) for n in range(10)}})
 JOINERS = "\u200c\u200d"
 # What a ticket or a sentence puts around an id or a name.
 SIGNS = " \"'`„“”‚‘’«»‹›「」<>()[].,;:!?。"

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Says where a missing message can be, and what the server can rule out."""
 from ..db.database import Database
+from ..remedies import with_name
 from ..report import plural
 from ..store import messages
 from ..store.overview import Record
@@ -12,6 +13,11 @@ from .markup import Html, exact_time, join, prose
 COLUMNS = ("It may be", "Verdict:state", "Why:wide")
 POSSIBLE, RULED_OUT, NO_SIGN = "possible", "ruled out", "no sign"
 UNKNOWN = "The server knows nothing about a gateway of this name."
+DROPPED = ("A dropped message will not arrive. It has expired, was replaced or"
+           " discarded, or has met a limit. The server cannot tell which"
+           " messages those were.")
+KEPT = ("For an operator on the server: `postbag-backend inspect NAME` lists"
+        " the held and dead ones.")
 TAKEN = "Taken by a handler, the application or pruning"
 # These problems mean that messages may be lost, although no count shows it.
 LOSSES = {"limit_drops", "receipts_expired", "recreated", "database_changes",
@@ -94,9 +100,12 @@ def _given_up(row: Record | None) -> Cause:
     if not any(counts.values()):
         return title, NO_SIGN, ("Its last report counted no held, dead or"
                                 " dropped message.")
-    return title, POSSIBLE, "Its last report counted " + ", ".join(
-        f"{count:,} {member}" for member, count in counts.items() if count
-    ) + "."
+    return title, POSSIBLE, join(
+        "Its last report counted ", ", ".join(
+            f"{count:,} {kind}" for kind, count in counts.items() if count),
+        ". ", f"{DROPPED} " if counts["dropped"] else None,
+        prose(with_name(KEPT, row["gateway"]))
+        if counts["held"] or counts["dead"] else None)
 
 
 def _handler(db: Database) -> Cause:

@@ -40,7 +40,7 @@ def render(db: Database, query: Query) -> Response:
             gateway_link(row["gateway"]), badge(row["state"], told.tone)),
         other_id(query.get("q", ""), row["id"]),
         tag("p", told.summary, class_=f"card verdict {told.tone}"),
-        facts({"Has it run?": told.has_run,
+        facts({"Reason": foreign(row["detail"]), "Has it run?": told.has_run,
                "What it waits for": told.waits_for,
                "What to do": told.advice,
                "Refund": told.refund and join(
@@ -61,13 +61,14 @@ def _record(known: command_facts.Facts, now_ms: int) -> object:
     if known.has_deadline_record:
         deadline = both_times(known.deadline_ms, now_ms) or "none"
     return facts({
-        "Id": identifier(row["id"]), "Reason": foreign(row["detail"]),
+        "Id": identifier(row["id"]),
         "Created": both_times(row["created_ms"], now_ms),
         "First sent": both_times(row["first_sent_ms"], now_ms),
         "Last sent": both_times(row["last_sent_ms"], now_ms)
         if row["last_sent_ms"] != row["first_sent_ms"] else None,
         "Sends": number(row["sends"]), "Deadline": deadline,
-        "Settled": both_times(row["settled_ms"], now_ms),
+        "Last change" if is_open else "Settled":
+        both_times(row["settled_ms"], now_ms),
         "Key": foreign(row["key"]),
         "For a ticket": command_link(row["id"], "Link to this command")},
         "rows")

@@ -2,7 +2,7 @@
 """The first page: totals, the gateways with the worst first, and workers."""
 from ..db.database import Database
 from ..push import state
-from ..report import span
+from ..report import plural, span
 from ..store.overview import Record
 from . import frame, gateway_list, search_page
 from .layout import badge, error_text, foreign, name, section, titled
@@ -52,11 +52,19 @@ def render(db: Database, query: Query) -> Response:
     totals, found = gateway_list.read(db, page, show, now, totals=TILES)
     return frame.document(
         now, "Fleet", tag("h1", "Fleet"),
-        join(_tiles(totals, show, now), gateway_list.render(
-            TILES[show][2], found, page, now, show=show))
+        join(_tiles(totals, show, now), _unheard(totals["unheard"])
+             if show == "away" else None, gateway_list.render(
+                 TILES[show][2], found, page, now, show=show))
         if totals[ALL] else _first_steps(),
         _back_end(db, now) if (show, page) == (ALL, 1) else None,
         reloads=page == 1, shows_remedies=True)
+
+
+def _unheard(count: int) -> Html | None:
+    return tag("p", tag("a", plural(count, "more gateway"),
+                        href=url("", show="unheard")),
+               " may have failed unnoticed.",
+               class_="card warning lead") if count else None
 
 
 def _first_steps() -> Html:

@@ -5,12 +5,12 @@ from dataclasses import replace
 
 from ..db.database import Database
 from ..model import Message
-from ..report import span
+from ..report import plural, span
 from ..settings import verbs as settings
 from ..store import history, messages
 from ..store.commands import command_facts
 from ..store.overview import Record
-from . import frame, layout, lists, problems, queries
+from . import absence, frame, layout, lists, problems, queries
 from .layout import badge, facts, foreign, links, section, titled
 from .markup import Html, both_times, exact_time, join, number, tag, url
 from .server import Query, Response
@@ -69,12 +69,15 @@ def _problems(row: Record, now: frame.Situation) -> Html:
     reported = exact_time(row["reported_ms"])
     note = reported and join(" Its last report arrived at ", reported, ".")
     doubt = problems.doubt(row, now)
+    dropped = queries.reported_count(row, "dropped")
     return join(
         section("Problems", None, problems.COLUMNS, present,
                 join("No present problem is known.", note)
                 if now.is_listening and not doubt
                 else "The server cannot tell now whether it has any.",
                 lead=doubt),
+        tag("p", f"Its last report counts {plural(dropped, 'dropped message')}"
+            " in all. ", absence.DROPPED, class_="card") if dropped else None,
         section("Past events", None, ("Event:wide", *problems.COLUMNS[1:]),
                 past, "") if past else None)
 

@@ -55,8 +55,8 @@ def render_messages(db: Database, query: Query) -> Response:
             "p", _none("message", query), " That does not mean that none has"
             " arrived.", class_="card verdict")], other,
         tag("p", "This has searched the topics after the gateway's prefix, and"
-            " whole ids. It has not searched payloads or parts of ids.",
-            class_="note") if typed else None, missing,
+            " whole ids. It has not searched payloads or parts of ids. ",
+            lists.PAYLOADS, class_="note") if typed else None, missing,
         reloads=not filters.is_narrowed(query))
 
 

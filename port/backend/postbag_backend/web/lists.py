@@ -12,6 +12,8 @@ from .layout import (badge, command_link, error_text, foreign, gateway_link,
 from .markup import Html, exact_time, join, number, tag, url
 from .queries import reported_count
 
+PAYLOADS = ("For something in a payload, such as a receipt's number, ask the"
+            " people who run the application.")
 # For each of history.PLACES, the title and a note.
 PLACES = {
     "postponed": ("Postponed messages", "arrived, and to be tried again"),

@@ -20,8 +20,11 @@ SPECIAL = {
     "not_started": """EXISTS (SELECT 1 FROM postbag_gateway AS g
       WHERE g.name = fleet.gateway AND g.contact_ms IS NOT NULL
       AND message_ms IS NULL AND health IS NULL)"""}
-STATES = {"ok": "severity = 0", "online": "online", "offline": "NOT online",
-          "warning": "severity = 1", "critical": "severity = 2"}
+STATES = {"ok": "severity = 0", "online": "online", "warning": "severity = 1",
+          "critical": "severity = 2"}
+ABSENT = ("away", "offline", "disconnected", "not connected")
+UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
+                  re.IGNORECASE)
 CODE_NAME = re.compile("[a-z0-9_]{1,64}")  # is safe inside SQL
 MIN_LETTERS = 4  # Nearly each sentence has any shorter text.
 SEARCHED = ("This has searched the gateways' names, states and problems, and"
@@ -43,7 +46,8 @@ def render(db: Database, query: Query, show: str) -> Response:
     now, is_thorough = frame.read(db), "all" in query
     with db.transaction(write=False):
         is_complete = is_thorough or lookup.is_small(db)
-    for words in map(Words, readings(typed)):
+    for words in map(Words, dict.fromkeys(
+            readings(typed) + UUID.findall(typed)[:1])):
         hits = _find(db, words, now, page, show, is_thorough, is_complete)
         if any(hits):
             break
@@ -106,9 +110,11 @@ def _gateways(db: Database, words: Words, now: frame.Situation,
     if not words:
         return None, None
     conditions = _problems(words, now)
-    names = lookup.names(db, words, is_complete)
+    names = lookup.names(db, words,
+                         lookup.REGISTERED + lookup.MENTIONED * is_complete)
     if not (conditions or names.found or lookup.is_uuid(words.folded)):
-        names = names if is_complete else lookup.names(db, words, True)
+        if not is_complete:
+            names = lookup.names(db, words, lookup.MENTIONED)
         if CODE_NAME.fullmatch(words.folded) and lookup.is_reported(
                 db, words.folded):  # by a later release
             conditions.append(overview.NAMES_PROBLEM.format(words.folded))
@@ -120,7 +126,7 @@ def _gateways(db: Database, words: Words, now: frame.Situation,
 
 
 def _problems(words: Words, now: frame.Situation) -> list[str]:
-    known = [*remedies.PROBLEMS.values(),
+    known = [*remedies.PROBLEMS.values(), problems.HELD,
              *(remedies.TABLE[name] for name in SPECIAL)]
     conditions = [_has(each) for each in known if _is_meant(words, each)]
     is_unsure = ("contact_ms IS NOT NULL AND gateway IN (SELECT name FROM"
@@ -133,7 +139,9 @@ def _problems(words: Words, now: frame.Situation) -> list[str]:
             conditions.append(f"{STATES[words.folded]} AND {is_heard}")
     elif words.folded in STATES:
         conditions.append(STATES[words.folded])
-    if words.folded == problems.NOT_KNOWN or (
+    elif words.folded in ABSENT:
+        conditions.append("NOT online")
+    if words.folded in (problems.NOT_KNOWN, *ABSENT) or (
             len(words.folded) >= MIN_LETTERS and words.match(problems.MISSED)):
         conditions.append(f"online AND NOT {is_heard}")
     if words.folded == problems.NOT_KNOWN and not now.is_listening:
@@ -175,7 +183,8 @@ def _scope(typed: str, is_complete: bool) -> Html:
     """Says what the search has left out."""
     return titled("What was searched", None, tag(
         "div", tag("p", SEARCHED, "It has not searched topics, the names of"
-                   " commands, or payloads."),
+                   " commands, payloads, or a report's figures, such as"
+                   " dropped messages. ", lists.PAYLOADS),
         None if is_complete else tag(
             "p", "The fleet is large, so the search can have stopped at its"
             " first hits. It has read only the newest messages and commands"
@@ -191,7 +200,7 @@ def _scope(typed: str, is_complete: bool) -> Html:
 def _nothing() -> Html:
     return titled("Nothing was found", None, tag(
         "div", tag("p", "No gateway's name, state or problem matches, and"
-                   " no whole id."),
+                   " no whole id. For a name, try a short part of it."),
         tag("p", join(
             tag("b", "That does not prove that a message was never made, or"
                 " that a command has not run."),

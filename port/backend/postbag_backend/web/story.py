@@ -27,6 +27,8 @@ STAYS = ("A command stays in the inbox while its handler is busy, or if no"
 REPAIR = ("If this lasts, have the program that handles this command started"
           " or repaired. For an operator on the server: `postbag-backend"
           " inspect NAME` shows the gateway's inbox.")
+INSPECT = ("For an operator on the server: `postbag-backend inspect NAME`"
+           " shows whether the command still waits, or is dead, and why.")
 POWER = "Have the gateway's power and link checked."
 # A summary, what the command waits for, and what to do.
 Obstacle = tuple[str, object, object]
@@ -51,7 +53,7 @@ def tell(facts: Facts, now: Situation) -> Story:
         story = _answered()
     elif row["state"] == "unknown":
         holdups = [] if row["has_reply"] else _holdups(facts, now)
-        story = _held(_unknown(facts, now, bool(holdups)), holdups)
+        story = _held(_unknown(facts, now), holdups)
     elif row["state"] != "waiting":
         story = _denied(facts)
     else:
@@ -69,8 +71,10 @@ def _answered() -> Story:
         "Yes. The gateway has handled it, and has replied. For an action, that"
         " means done. An ordinary handler may only have stored the order, and"
         " a reply can itself report a problem.",
-        advice="Nothing, unless the customer saw no effect. Then have someone"
-        " check the machine.",
+        advice=prose(
+            "This page does not show the reply. If the customer saw no effect,"
+            " have an operator read it, in the column `reply` of the table"
+            " `postbag_command`. Then have someone check the machine."),
         refund="Not on the grounds that it has not run.")
 
 
@@ -96,7 +100,7 @@ def _denied(facts: Facts) -> Story:
         return Story(
             "It has not run: it was never sent.", "critical",
             f"No, and it never will. {cause}",
-            advice=ANEW if is_expired else f"Correct the reason below. {ANEW}",
+            advice=ANEW if is_expired else f"Correct the reason above. {ANEW}",
             refund=REFUND)
     return Story(
         "The gateway did not start it in time." if is_expired
@@ -105,14 +109,15 @@ def _denied(facts: Facts) -> Story:
             "The gateway reports that it did not start it in time."
             if is_expired else "The gateway reports that it has refused it, or"
             " that its handler has failed.")
-        + " Only an ordinary handler that moves hardware itself may still have"
-        " done so.",
-        advice=ANEW if is_expired else f"Read the reason below. {ANEW}",
+        + " Nothing has moved, unless the firmware moves hardware in an"
+        " ordinary handler. The firmware's authors can tell you that.",
+        advice=ANEW if is_expired else f"Read the reason above. {ANEW}",
         refund=prose(
-            "You may refund it if it is an action, a program or a slow part,"
-            " on a gateway with the default file from `postbag setup`. The"
-            " server cannot see that. Ask the firmware's authors once whether"
-            " that holds for commands of this name."))
+            "Ask the firmware's authors once whether commands of this name are"
+            " safe to refund, because the server cannot see that. This is the"
+            " rule for them: You may refund it if it is an action, a program"
+            " or a slow part, on a gateway with the default file from"
+            " `postbag setup`. After a refund, nobody must requeue it."))
 
 
 def _unsent(facts: Facts, now: Situation) -> Story:
@@ -169,10 +174,7 @@ def _holdups(facts: Facts, now: Situation) -> list[Obstacle]:
                  ".")
     if not found and not gateway["online"]:
         found.append((cannot, join("The gateway is silent.", heard), POWER))
-    elif not found and now.may_have_missed(gateway):
-        found.append(("The gateway may have failed unnoticed.",
-                      join("A sign of the gateway. ", problems.MISSED, heard),
-                      problems.AWAIT_REPORT))
+    may_have_failed = not found and now.may_have_missed(gateway)
     for each in _reported(facts):
         if each in problems.HOLDING:
             problem = remedies.find(each)
@@ -182,6 +184,10 @@ def _holdups(facts: Facts, now: Situation) -> list[Obstacle]:
                     f" reported: {problem.meaning} That can hold up a command,"
                     " or only its reply."),
                 problems.remedy(problem, str(gateway["name"]))))
+    if may_have_failed:  # A known cause comes first.
+        found.append(("The gateway may have failed unnoticed.",
+                      join("A sign of the gateway. ", problems.MISSED, heard),
+                      problems.AWAIT_REPORT))
     return found
 
 
@@ -232,7 +238,7 @@ def _sent(facts: Facts, now: Situation) -> Story:
             " inbox.", _repair(facts)), NOT_YET)
 
 
-def _unknown(facts: Facts, now: Situation, is_held: bool) -> Story:
+def _unknown(facts: Facts, now: Situation) -> Story:
     row, asked = facts.row, exact_time(facts.verdict_ms)
     unknown = "Not known. It may have run, or may still run."
     if row["has_reply"]:
@@ -240,7 +246,10 @@ def _unknown(facts: Facts, now: Situation, is_held: bool) -> Story:
             "It may have run in part. Check the machine.", "warning",
             "Perhaps. The gateway has replied, but it can confirm neither that"
             " the work was finished, nor that nothing has happened.",
-            "Nothing. The gateway's reply has already come.", CHECK, BY_HAND)
+            "Nothing. The gateway's reply has already come.", CHECK,
+            "The server cannot clear it for a refund. Only a check of the"
+            " machine can. That need not wait, since the gateway has ended the"
+            " command.")
     if facts.verdict == "running":
         return Story(
             "Its action has started, and its reply is awaited.", "",
@@ -253,9 +262,12 @@ def _unknown(facts: Facts, now: Situation, is_held: bool) -> Story:
             "It has reached the gateway's inbox, but has no reply.", "warning",
             join("Not known. At ", asked, " the gateway confirmed that the"
                  " command had reached its inbox. No reply has come."),
-            f"The reply of its handler. {STAYS} No further verdict will come.",
-            _sentences(_lateness(facts, now), CHECK,
-                       not is_held and _repair(facts)), BY_HAND)
+            "A reply, which may never come. The command can still wait for"
+            " its handler, or can have expired or failed in the inbox. No"
+            " further verdict will come.",
+            _sentences(_lateness(facts, now), prose(remedies.with_name(
+                INSPECT, str(row["gateway"]))), "If it waits, have the program"
+                " that handles it checked.", CHECK), BY_HAND)
     if not row["sends"]:
         unknown = ("Not known. The server has no record of sending it. But a"
                    " restore can hide a send, or undo a cancel.")
