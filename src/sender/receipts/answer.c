@@ -75,6 +75,8 @@ enum bundle_use postbag__receipts_bundle_use(
     if (!r->is_on || !sender_uses_bundles(r->ctx) || q->lacks_bundles ||
         !strikes_allow(&r->lost_bundles, now_us))
         return BUNDLES_OFF;
+    if (!q->keeps_order)
+        return BUNDLES_SHARED;
     return q->ordered_us != 0 && now_us - q->ordered_us <= ORDER_HOLDS_US
                ? BUNDLES_PIPELINED
                : BUNDLES_STRICT;
@@ -206,7 +208,8 @@ void postbag__receipts_apply_answer(struct receipts *r, int64_t now_us)
     postbag__unconfirmed_update(&r->list);
     for (int i = 0; i < POSTBAG__LANES; i++)
         postbag__receipts_adapt_window(r, i, confirmed[i], lost[i],
-            i == 0 && was_full && r->question.pause_ms <= 0);
+            i == 0 && r->has_filled_window && r->question.pause_ms <= 0);
+    r->has_filled_window = 0;
     postbag__pace_adapt(
         r, confirmed[0], was_full || r->list.lanes[0].lost > 0, now_us);
     postbag__time_question_learn(

@@ -56,9 +56,20 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
     return r->ramp != 0 && r->list.lanes[0].unasked >= r->ramp / 2;
 }
 
+/* Returns 1 if a backlog goes in strict bundles, which an answer would probably end. */
+static int awaits_word_on_order(const struct receipts *r)
+{
+    if (!sender_uses_bundles(r->ctx) ||
+        r->cursor->lanes[0].count < first_window(r))
+        return 0;
+    return r->question.round_trip_us == 0 ||
+           postbag__receipts_bundle_use(r, r->delivered_us) == BUNDLES_STRICT;
+}
+
 /* Returns when to ask the back end for receipts next.  A question is due:
  * - when the open question has gone unanswered for too long;
  * - at once, if rows not yet asked about fill half of a lane's receipt window;
+ * - at once after a backlog's first bundle, to learn whether it may be pipelined;
  * - with a grown send window, when a burst of PUBACKs ends.  The next burst would
  *   fill the receipt window long before the answer comes;
  * - when a row has waited long enough for its receipt (list.due_us);
@@ -73,7 +84,7 @@ static int64_t ask_deadline(const struct receipts *r)
         return INT64_MAX;
     if (r->question.is_open)
         return r->ramp != 0 ? r->question.patient_us : r->question.repeat_us;
-    if (has_unasked(r, 0))
+    if (has_unasked(r, awaits_word_on_order(r)))
         return 0;
     if (!has_unasked(r, 1))
         return r->list.due_us;
@@ -142,6 +153,8 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         return postbag__receipts_switch_off(r);
     if (!r->is_on || is_answered < 0)
         return is_answered;
+    r->has_filled_window |=
+        sender_uses_bundles(r->ctx) && !postbag__receipts_have_room(r, 0, 0);
     if (is_answered)
         postbag__receipts_apply_answer(r, now_us);
     postbag__pace_step(r, now_us);

@@ -218,6 +218,17 @@ CASE(test_key_is_strict_before_an_answer)
     assert_string_equal(packets_from(0), "B16");
 }
 
+CASE(test_backlog_asks_right_after_its_first_bundle)
+{
+    b->r.options.batch_max = 100;
+    b->r.out->auto_settle = 0;
+    put_many(b, 600, "'k'");
+    relay_run_ms(bench_up(b), 10);
+    fake_settle_all(b->r.out, 0);
+    relay_run_ms(&b->r, 10);
+    assert_has(consumer.pending_request, "[[1,100]]");
+}
+
 CASE(test_key_is_pipelined_once_all_consumers_check_predecessors)
 {
     assert_string_equal(send_after_an_answer(b, 48), "B16 B16 B16");
@@ -232,6 +243,13 @@ CASE(test_key_stays_strict_with_shared_workers)
 {
     consumer.bundles = "1";
     assert_string_equal(send_after_an_answer(b, 48), "B16");
+}
+
+CASE(test_shared_workers_get_a_key_in_small_bundles)
+{
+    b->r.options.batch_max = 500;
+    consumer.bundles = "1";
+    assert_string_equal(send_after_an_answer(b, 300), "B100");
 }
 
 CASE(test_key_is_strict_again_when_an_answer_says_so)
