@@ -62,6 +62,29 @@ PLAIN_CASE(test_bulk_limit_is_four_packets_on_gprs)
     assert_in_range(p.limit.bytes, 3 * PACKET + 1, 4 * PACKET);
 }
 
+/* The link is far from full, but Nagle's algorithm delays each PUBACK after the first by a
+ * second round trip. */
+PLAIN_CASE(test_bulk_limit_grows_for_bundles_behind_nagle)
+{
+    struct bulk_limit limit;
+    int64_t now_us = SECOND;
+
+    postbag__bulk_limit_restart(&limit, SECOND);
+    for (int i = 0; i < 12; i++) {
+        const struct slot slot = {.is_bundle = 1,
+            .more = 99,
+            .packet = bulk_limit_bundle(&limit),
+            .flight = limit.bytes,
+            .sent_us = now_us};
+
+        now_us += i == 0 ? 620000 : 1250000;
+        bulk_limit_take(&limit, slot.packet, 600);
+        postbag__bulk_limit_update(&limit, &slot, now_us);
+        bulk_limit_release(&limit, slot.packet);
+    }
+    assert_true(limit.bytes > 125000);
+}
+
 PLAIN_CASE(test_bulk_limit_does_not_grow_after_one_late_puback)
 {
     struct path p = {0};
