@@ -36,7 +36,7 @@ BACKLOG_BYTES = 2_000_000  # at which all but the newest rows wait
 NOT_PLAIN = re.compile("[\0\udc80-\udcff]")  # NUL, or bytes that are not UTF-8
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS mirror_table(
-    id INTEGER PRIMARY KEY, name TEXT UNIQUE, source TEXT, key TEXT,
+    id INTEGER PRIMARY KEY, name TEXT UNIQUE, arguments TEXT, key TEXT,
     series TEXT, number INTEGER, version INTEGER, slots INTEGER,
     swept_s INTEGER, reported_day INTEGER, problem TEXT, place TEXT) STRICT;
 CREATE TABLE IF NOT EXISTS mirror_row(
@@ -269,7 +269,7 @@ class State(NamedTuple):
     """A row of mirror_table."""
     id: int
     name: str
-    source: str
+    arguments: str = ""  # the source, --key and --omit that were accepted
     key: str | None = None  # with the topic, or None if the hashes are void
     series: str = ""  # its id, followed by those of the series before it
     number: int = 0  # of the last message in the series
@@ -308,11 +308,11 @@ class Change(NamedTuple):
 class Series:
     """Writes one table's messages, hashes and state."""
 
-    def __init__(self, outbox: Outbox, name: str, source: str) -> None:
+    def __init__(self, outbox: Outbox, name: str) -> None:
         self.outbox, self.db = outbox, outbox.db
         states = {row[1]: State(*row)
                   for row in self.db.execute("SELECT * FROM mirror_table")}
-        self.state = states.get(name) or State(len(states), name, source)
+        self.state = states.get(name) or State(len(states), name)
 
     def save(self, payload: str = "", changes: Sequence[Change] = (),
              **fields: Any) -> None:
@@ -333,7 +333,7 @@ class Series:
                             f" ({', '.join('?' * len(state))})", state)
         self.state = state
 
-    def restart(self, source: str) -> None:
+    def restart(self) -> None:
         """Forgets the hashes, in short transactions, and takes a new id."""
         self.save(key=None)
         while self.db.execute(
@@ -342,9 +342,18 @@ class Series:
                 (self.state.id,)).rowcount:
             time.sleep(PAUSE_S)
         ids = [os.urandom(6).hex(), *self.state.series.split()[:3]]
-        self.save(source=source, key="", series=" ".join(ids), number=0,
-                  slots=0, swept_s=None, reported_day=None, problem=None,
-                  place=None)
+        self.save(key="", series=" ".join(ids), number=0, slots=0,
+                  swept_s=None, reported_day=None, problem=None, place=None)
+
+    def accept(self, arguments: str, may_change: bool) -> None:
+        """A run by hand that forgets an option must not leak a column."""
+        if self.state.arguments == arguments:
+            return
+        if self.state.arguments and not may_change:
+            raise Problem("the source, --key or --omit differs: add --change,"
+                          " or --prefix for a second source. They were "
+                          + self.state.arguments)
+        self.save(arguments=arguments, swept_s=None, place=None)
 
     def put(self, members: dict[str, object], changes: Sequence[Change] = (),
             **fields: Any) -> bool:
@@ -484,7 +493,7 @@ class Mirror:
         series = self.series  # Under another name, the server has no rows.
         key = to_json([series.outbox.topic, *self.source.key])
         if series.state.key not in ("", key):
-            series.restart(series.state.source)
+            series.restart()
         series.save(key=key)
         if series.state.place:  # The sweep below follows the backfill's end.
             self.scan(is_sweep=False)
@@ -501,20 +510,20 @@ class Mirror:
 
 def mirror(outbox: Outbox, table: str, args: argparse.Namespace) -> str | None:
     """Mirrors one table, and returns its problem."""
-    path = str(args.source)
-    series = Series(outbox, args.prefix + table, path)
-    if args.resend or series.state.key is None:
-        series.restart(path)
+    series = Series(outbox, args.prefix + table)
+    if series.state.key is None:
+        series.restart()
     key, omitted = ([column for words in option if words[0] == table
                      for column in words[1:]]
                     for option in (args.key, args.omit))
     try:
         outbox.check_options()
-        if series.state.source != path:
-            raise Problem(f"it is mirrored from {series.state.source}: add"
-                          " --prefix, or run once with --resend after a move")
         with contextlib.closing(open_source(args.source, outbox.path)) as db:
             source = Source(db, table, key, omitted, outbox.max_payload)
+            series.accept(to_json([str(args.source), key, sorted(omitted)]),
+                          args.change)
+            if args.resend:
+                series.restart()
             Mirror(source, series).run(args.sweep)
     except Problem as problem:
         series.report(f"{problem!s:.300}", swept_s=None)
@@ -538,6 +547,8 @@ def arguments() -> argparse.Namespace:
         help="how often to compare all rows (default: 3600)")
     add("--prefix", default="", help="precedes the tables' names in messages,"
         " if two sources have tables of the same name")
+    add("--change", action="store_true", help="accept another source, --key"
+        " or --omit than in the earlier runs")
     add("--resend", action="store_true", help="forget the tables' hashes, so"
         " that this run and the next ones send all rows again")
     args = parser.parse_args()

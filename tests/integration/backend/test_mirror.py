@@ -192,6 +192,26 @@ class Values(Case):
         self.assertEqual(self.in_copy("t"), self.in_source("t", ["password"]))
         self.assertEqual(self.status()["t"][0], "no such column: secret")
 
+    def test_run_by_hand_with_other_arguments_changes_nothing(self):
+        self.create(columns="(v, secret DEFAULT 'pw')", rows=2)
+        key, omit = ("--key", "t", "v"), ("--omit", "t", "secret")
+        source, self.source = self.source, "typo.db"
+        self.assertIn("No such file", self.script("t", *key, *omit, code=1))
+        self.source = source
+        self.script("t", *key, *omit)
+        for words in key, omit:
+            self.assertIn("--change", self.script("t", "--resend", *words,
+                                                  code=1))
+        self.source = "typo.db"
+        self.assertIn("No such file", self.script("t", "--change", code=1))
+        self.source = source
+        self.script("t", *key, *omit)
+        self.assertNotIn("pw", str([each.payload for each in self.deliver()]))
+        self.assertEqual(self.in_copy("t"), self.in_source("t", ["secret"]))
+        self.assertEqual(self.in_copy("t", deleted=True), [])
+        self.assertEqual(self.status()["t"], WELL)
+        self.sync("--change", *key)
+
     def test_handler_refuses_bad_messages_and_ignores_other_topics(self):
         self.create(rows=1)
         self.script("t")
@@ -242,7 +262,7 @@ class Faults(Case):
     def test_changed_key_replaces_the_rows(self):
         self.create(rows=3)
         self.sync()
-        self.sync("--key", "t", "v")
+        self.sync("--change", "--key", "t", "v")
         self.assertEqual(len(self.in_copy("t", deleted=True)), 3)
 
     def test_renamed_or_cloned_gateway_sends_all_rows(self):
