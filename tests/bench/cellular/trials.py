@@ -15,6 +15,7 @@ WARM_S = 10  # The windows of TCP and of the relay grow meanwhile.
 ALARM_GAP_S = 0.8, 1.8
 BILL_SPEED, BILL_MINUTES = 20, 76  # That is five waits for a batch.
 CPU_MESSAGES = 20_000
+DISTINCT = 10_000  # Payloads repeat after this many, so never within a packet.
 RANDOM_SIZE = 2000  # Payloads of this size are random bytes instead of JSON.
 # The number of topics, and whether each topic's messages share a key.
 SHAPES = {"one topic": (1, False), "one key": (1, True), "50 keys": (50, True),
@@ -83,11 +84,14 @@ class Trial(NamedTuple):
 def messages(site, trial, count):
     topics, has_keys = SHAPES[trial.shape]
     names = [f"sensor-{number:02}" for number in range(topics)]
-    return [sites.Message(
-        f"gw/7/data/{name}", site.dice.randbytes(trial.size)
-        if trial.size == RANDOM_SIZE else sites.reading(site.dice, trial.size),
-        name if has_keys else None, trial.priority)
-        for name in itertools.islice(itertools.cycle(names), int(count))]
+    payloads = (site.dice.randbytes(trial.size) if trial.size == RANDOM_SIZE
+                else sites.reading(site.dice, trial.size)
+                for _ in range(DISTINCT))
+    return [sites.Message(f"gw/7/data/{name}", payload,
+                          name if has_keys else None, trial.priority)
+            for _, name, payload in zip(range(int(count)),
+                                        itertools.cycle(names),
+                                        itertools.cycle(payloads))]
 
 
 def prepare(stack, lab, name, trial, args):
