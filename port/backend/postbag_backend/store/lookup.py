@@ -70,9 +70,11 @@ def names(db: Database, words: Words, sources: tuple[str, ...]) -> Names:
             f" LIMIT {FEW_NAMES}", *values)]
     condition, values = words.in_ascii("gateway")
     found = shortest + unusual
-    if unusual:
-        among = "{among}" if len(found) < FEW_NAMES else "{among_many}"
-        condition = f"({condition} OR gateway {among})"
+    if len(found) < FEW_NAMES:  # SQLite moves no subquery into a view.
+        condition = f"({condition}{' OR gateway = ?' * len(unusual)})"
+        values = *values, *unusual
+    elif unusual:
+        condition = f"({condition} OR gateway {{among_many}})"
         values = *values, json_array(unusual)
     exact = words.typed if words.typed in found else next(
         (name for name in sorted(found, key=len)[:FEW_NAMES]
