@@ -63,21 +63,21 @@ PLAIN_CASE(test_bulk_limit_is_four_packets_on_gprs)
 }
 
 /* The link is far from full, but Nagle's algorithm delays each PUBACK after the first by a
- * second round trip. */
+ * second round trip.  TCP's slow start makes one of them late. */
 PLAIN_CASE(test_bulk_limit_grows_for_bundles_behind_nagle)
 {
     struct bulk_limit limit;
     int64_t now_us = SECOND;
 
     postbag__bulk_limit_restart(&limit, SECOND);
-    for (int i = 0; i < 12; i++) {
+    for (int i = 0; i < 24; i++) {
         const struct slot slot = {.is_bundle = 1,
             .more = 99,
             .packet = bulk_limit_bundle(&limit),
             .flight = limit.bytes,
             .sent_us = now_us};
 
-        now_us += i == 0 ? 620000 : 1250000;
+        now_us += i == 0 ? 620000 : i == 1 ? 1900000 : 1250000;
         bulk_limit_take(&limit, slot.packet, 600);
         postbag__bulk_limit_update(&limit, &slot, now_us);
         bulk_limit_release(&limit, slot.packet);
