@@ -517,13 +517,18 @@ class Run(test_command.Case):
                 gateway.relays[0].start()
         self.set_loss(LOSS)
         self.play(STEPS // 8)
+        began = time.monotonic()
         recover = self.start("recover", "--wait", "--db", self.first.place,
                              until="")
         self.play(STEPS // 8)
         self.set_loss(0)
         self.settle()
         self.assert_in_order(since)
-        self.assertEqual(recover.popen.wait(STALL_S), 0, recover.out())
+        # A worker probes a quiet gateway at doubling intervals. So the last
+        # probe can take as long again as the resend has.
+        probe_s = time.monotonic() - began
+        self.assertEqual(recover.popen.wait(probe_s + STALL_S), 0,
+                         recover.out())
 
     def check_all(self) -> None:
         """Each part goes on with the data of the earlier ones."""
