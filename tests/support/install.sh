@@ -31,7 +31,7 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make
     python3-sqlalchemy python3-aiosqlite)
-full=(clang clang-tidy-22 shellcheck devscripts zsh fish doxygen
+full=(clang clang-tidy-22 python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0

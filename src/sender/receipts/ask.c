@@ -59,7 +59,7 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
 /* Returns 1 if a backlog goes in strict bundles, which an answer would probably end. */
 static int awaits_word_on_order(const struct receipts *r)
 {
-    if (!sender_uses_bundles(r->ctx) ||
+    if (!sender_uses_bundles(r->ctx) || r->pauses->bulk_waits ||
         r->cursor->lanes[0].count < first_window(r))
         return 0;
     return r->question.round_trip_us == 0 ||

@@ -59,7 +59,7 @@ static uint32_t stored_chain(const struct receipts *r, const struct row *row)
 }
 
 /* A relay that runs only briefly must also give up a row that holds up its key.  So an owed
- * row starts as exhausted if its stored attempts are used up.  They include its failures
+ * row starts as exhausted if its stored attempts are used up.  They may include its failures
  * before the delivery, and the delivery itself, which alone must not use them up. */
 static uint16_t stored_resends(const struct receipts *r, int64_t seq)
 {

@@ -26,7 +26,7 @@ import rig
 import test_tables
 import workers
 from mqttwire import packet, text, varint
-from postbag_backend import Message, RetryLater
+from postbag_backend import RetryLater
 from postbag_backend.cli import verbs
 from postbag_backend.model import Place, Publish
 from postbag_backend.protocol import wire
@@ -34,7 +34,7 @@ from postbag_backend.protocol.topics import Topics
 from postbag_backend.settings import sync
 from postbag_backend.store import dead, gateways, postponed, receipts
 from postbag_backend.worker.heartbeat import Heartbeat
-from samples import STREAM, attributes, bare, event, message, question, reply
+from samples import STREAM, bare, event, message, question, reply
 from test_command import PROGRAM
 
 MIB = 2**20

@@ -252,6 +252,32 @@ CASE(test_shared_workers_get_a_key_in_small_bundles)
     assert_string_equal(send_after_an_answer(b, 300), "B100");
 }
 
+CASE(test_rows_without_a_key_do_not_enlarge_that_bundle)
+{
+    b->r.options.batch_max = 500;
+    consumer.bundles = "1";
+    get_an_answer(b);
+    put_many(b, 1, "'k'");
+    put_many(b, 149, "NULL");
+    assert_string_equal(send_unanswered(b, 0), "B100 B50");
+}
+
+CASE(test_backlog_outside_bulk_hours_costs_urgent_messages_no_question)
+{
+    b->w.sim.wall_ms = POSTBAG_CLOCK_IS_SET_MS;
+    b->r.options.bulk_hours = "12:00-13:00";
+    b->r.options.batch_max = 500;
+    b->r.options.receipt_s = 600;
+    put_many(b, 600, "NULL");
+    bench_up(b);
+    for (int i = 0; i < 4; i++) {
+        sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, priority)"
+                            " VALUES ('g/alarm', '', 1)");
+        serve_s(&b->r, 70);
+    }
+    assert_int_equal(consumer.answers, 1);
+}
+
 CASE(test_key_is_strict_again_when_an_answer_says_so)
 {
     get_an_answer(b);

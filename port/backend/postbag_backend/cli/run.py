@@ -57,6 +57,11 @@ def run(db: Database, args: Namespace) -> int:
         topics.filter, args.name or "", ending + ".observe" * args.observe,
         args.mqtt_version == "5", shared, args.max_packet)
     # First, because its module may set up the handler's framework.
+    if args.listen:
+        # Other workers start faster without these. They must precede _load,
+        # after which a user's html.py would hide the standard one.
+        from ..web.server import serving
+        from ..web.site import WorkerSite
     begin = None if args.transaction is None else _load(args.transaction)
     handler = None if args.handler is None else _load_handler(args.handler)
     logs.restore()
@@ -82,9 +87,6 @@ def run(db: Database, args: Namespace) -> int:
             stack.enter_context(
                 standby.only_worker(args.db, ending, stands_by))
         if args.listen:
-            # A worker without a page starts faster without these.
-            from ..web.server import serving
-            from ..web.site import WorkerSite
             stack.enter_context(serving(args.listen, WorkerSite(
                 db, args.limit, args.consumer, worker.counters,
                 worker.is_ready)))
