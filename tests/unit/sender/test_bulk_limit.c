@@ -253,6 +253,68 @@ PLAIN_CASE(test_bulk_limit_keeps_a_lossy_link_busy)
     assert_in_range(drain(&p, 1, 100), 9500, 10100);
 }
 
+/* ---- bundles behind Nagle's algorithm, with a round trip of 600 ms ---- */
+
+enum { SEGMENT = 1400 };
+
+/* Sends bundles of at least two whole rows while the limit allows. */
+static void send_bundles(struct path *p, int64_t rate, uint32_t row)
+{
+    while (bulk_limit_allows(&p->limit, &p->window)) {
+        unsigned at = p->sent++ % RING;
+        int64_t rows = greater(bulk_limit_bundle(&p->limit) / row, 2);
+        uint32_t packet = (uint32_t)rows * row;
+
+        p->window.packets += packet;
+        p->slots[at] = (struct slot){.is_bundle = 1,
+            .more = (uint16_t)(rows - 1),
+            .packet = packet,
+            .sent_us = p->now_us,
+            .flight = (uint32_t)p->window.packets};
+        p->free_us =
+            greater(p->free_us, p->now_us) + (int64_t)packet * SECOND / rate;
+        p->puback_us[at] = p->free_us + FAR_US;
+        bulk_limit_take(&p->limit, packet, FAR_US / MS);
+    }
+}
+
+/* Sends for two minutes, and returns the percentage of the link that it has used.  The
+ * broker holds its PUBACKs until TCP has acknowledged the previous ones, which the next
+ * segment does.  The limit starts low, as it is after a late PUBACK. */
+static int64_t drain_bundles(int64_t rate, uint32_t row)
+{
+    struct path p = {.now_us = SECOND};
+    int64_t bytes = 0;
+
+    postbag__bulk_limit_restart(&p.limit, 60 * SECOND);
+    p.limit.has_queued = 1;
+    for (int64_t held_us = 0; p.now_us < 120 * SECOND;) {
+        send_bundles(&p, rate, row);
+        p.now_us = greater(held_us, p.puback_us[p.answered % RING]);
+        held_us =
+            greater(p.free_us, p.now_us) + SEGMENT * SECOND / rate + FAR_US;
+        while (
+            p.answered < p.sent && p.puback_us[p.answered % RING] <= p.now_us) {
+            const struct slot *slot = &p.slots[p.answered++ % RING];
+
+            postbag__bulk_limit_update(&p.limit, slot, p.now_us);
+            bulk_limit_release(&p.limit, slot->packet);
+            p.window.packets -= slot->packet;
+            bytes += slot->packet;
+        }
+    }
+    return bytes * 100 / (rate * 120);
+}
+
+PLAIN_CASE(test_bulk_limit_fills_a_link_with_bundles_of_any_rows)
+{
+    static const uint32_t rows[] = {40, 700, 2100, 3000, 5000};
+
+    for (int64_t rate = 10000; rate <= 160000; rate *= 2)
+        for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+            assert_in_range(drain_bundles(rate, rows[i]), 70, 100);
+}
+
 int main(void)
 {
     return run_cases();
