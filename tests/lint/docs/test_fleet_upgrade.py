@@ -169,10 +169,14 @@ class Upgrade(guide.Case):
     def assert_each_took_effect_once(self):
         self.assert_all_arrive_once()
         # The starter's dose is an action, so its stop and its kill may each
-        # have ended one.
+        # have ended one. While it stops, it also rejects each that arrives.
         ended = self.sql("SELECT id FROM postbag_command"
                          " WHERE state <> 'answered'").split()
-        self.assertLessEqual(len(ended), 2)
+        cut = self.sql(
+            "SELECT id, detail FROM postbag_command WHERE state <> 'answered'"
+            " AND (state = 'rejected' AND detail LIKE '%firmware is stopping')"
+            " IS NOT TRUE")
+        self.assertLessEqual(len(cut.splitlines()), 2, cut)
         self.assertEqual([each for each in ended if "gw2dose" not in each], [])
         for name, gateway in self.gateways.items():
             self.assertCountEqual(
