@@ -47,7 +47,7 @@ to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
 class Problem(Exception):
-    """A table cannot be mirrored, and the server is told why."""
+    """A table cannot be mirrored.  The script reports this to the server."""
 
 
 def quoted(name: str) -> str:
