@@ -52,6 +52,7 @@ struct batch {
     struct arena arena;  /* memory for the row that was fetched last */
     uint32_t room;       /* how many bytes of rows the next batch may hold */
     int has_key;         /* one of its rows has a key */
+    int is_for_shared;   /* it must suit shared workers */
     /* The compression ratio of the last bulk batch, as bytes of rows per KiB of
      * packet.  It is used to estimate how many bytes of rows fit into the next
      * one.  The second element is for bundles. */

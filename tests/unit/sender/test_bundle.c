@@ -302,6 +302,32 @@ CASE(test_answer_holds_only_for_a_minute)
     assert_string_equal(send_unanswered(b, 48), "B16");
 }
 
+CASE(test_backlog_of_a_key_goes_in_small_bundles_after_a_reconnect)
+{
+    b->r.options.batch_max = 200;
+    get_an_answer(b);
+    fake_lose(b->r.out, POSTBAG_ELINK, 0);
+    relay_run_ms(&b->r, 3000);
+    assert_string_equal(send_unanswered(b, 201), "B100");
+}
+
+CASE(test_backlog_of_a_key_goes_in_small_bundles_after_a_minute)
+{
+    b->r.options.batch_max = 200;
+    get_an_answer(b);
+    relay_run_ms(&b->r, 61000);
+    assert_string_equal(send_unanswered(b, 201), "B100");
+}
+
+/* This is a metered gateway's normal day.  Nothing can overtake such a bundle. */
+CASE(test_old_answer_allows_one_large_bundle_with_all_keyed_rows)
+{
+    b->r.options.batch_max = 200;
+    get_an_answer(b);
+    relay_run_ms(&b->r, 61000);
+    assert_string_equal(send_unanswered(b, 200), "B200");
+}
+
 CASE(test_message_with_a_ttl_neither_follows_nor_is_followed)
 {
     get_an_answer(b);
