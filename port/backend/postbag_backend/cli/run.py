@@ -56,12 +56,12 @@ def run(db: Database, args: Namespace) -> int:
     subscription = broker.Subscription(
         topics.filter, args.name or "", ending + ".observe" * args.observe,
         args.mqtt_version == "5", shared, args.max_packet)
-    # First, because its module may set up the handler's framework.
     if args.listen:
         # Other workers start faster without these. They must precede _load,
         # after which a user's html.py would hide the standard one.
         from ..web.server import serving
         from ..web.site import WorkerSite
+    # First, because its module may set up the handler's framework.
     begin = None if args.transaction is None else _load(args.transaction)
     handler = None if args.handler is None else _load_handler(args.handler)
     logs.restore()
