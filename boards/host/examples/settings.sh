@@ -24,12 +24,17 @@ esac
 [ -f "$db" ] || { echo "$db does not exist" >&2; exit 1; }
 sql() { sqlite3 -init /dev/null -batch -bail -cmd '.timeout 5000' "$db"; }
 
-is_valid=$(sql <<SQL
-SELECT CASE WHEN json_valid(t) THEN json_type(t, '\$.values') = 'object' END
-FROM (SELECT CAST(x'$document' AS TEXT) AS t);
+# On MQTT 3.1.1, the document is the member `data` of an envelope.
+document=$(sql <<SQL
+WITH got(t) AS (SELECT CAST(x'$document' AS TEXT)),
+bare(t) AS (SELECT CASE WHEN NOT json_valid(t) THEN NULL
+    WHEN json_type(t, '\$.specversion') IS NULL THEN t
+    ELSE json_extract(t, '\$.data') END FROM got)
+SELECT hex(t) FROM bare
+WHERE CASE WHEN json_valid(t) THEN json_type(t, '\$.values') = 'object' END;
 SQL
 )
-[ "$is_valid" = 1 ] || { echo "not a settings document"; exit 65; }
+[ -n "$document" ] || { echo "not a settings document"; exit 65; }
 
 # A second broker gets no report, unless it has replaced `main`.
 report=

@@ -46,23 +46,33 @@ class Script(test_command.Case):
             self.assertEqual((reply["values"], [*reply["refused"]]),
                              (held, refused))
             self.assertEqual(self.held(), held)
-        for document in "", "{", "[]", '{"values":1}':
+        for document in ("", "{", "[]", '{"values":1}',
+                         '{"specversion":"1.0","data":"{"}'):
             self.assertEqual(self.offer(document, 65),
                              "not a settings document\n")
 
     def test_report_brings_the_values_of_the_server(self):
+        self.assert_report_brings_the_values(5)
+
+    def test_values_also_arrive_on_mqtt_311(self):
+        self.assert_report_brings_the_values(4)
+
+    def assert_report_brings_the_values(self, version):
         broker = self.keep(rig.DefaultBroker(self.folder))
         self.start("run", broker.uri())
         self.call("set", "*", "interval_s", "300")
-        Path("gw1.ini").write_text(fleet.GATEWAY_CONFIG.format(
-            name="gw1", port=broker.port, version=5, window=100, options="")
-            + "yield_to_narrower = 1\n[consumer settings]\n"
+        config = fleet.GATEWAY_CONFIG.format(
+            name="gw1", port=broker.port, version=version, window=100,
+            options="")
+        Path("gw1.ini").write_text(
+            config + "yield_to_narrower = 1\n[consumer settings]\n"
             f'filter = gw/gw1/cmd/settings\nexec = "{SCRIPT}"\n')
         self.keep(rig.Process(self.folder, "relay", [
             rig.COMMAND, "relay", "--config", "gw1.ini"]))
         self.assertEqual(self.call("gw1.db", "gw1", program=[SCRIPT]), "")
-        reply, = self.rows(1, "SELECT reply FROM postbag_command"
-                           " WHERE state = 'answered'")[0]
+        state, reply = self.rows(1, "SELECT state, reply FROM postbag_command"
+                                 " WHERE state <> 'waiting'")[0]
+        self.assertEqual(state, "answered")
         self.assertEqual(json.loads(reply),
                          {"values": {"interval_s": 300}, "refused": {}})
         self.assertEqual(self.held(), {"interval_s": 300})
