@@ -90,10 +90,11 @@ class Source:
     def __init__(self, db: sqlite3.Connection, table: str, key: list[str],
                  omitted: list[str], max_payload: int) -> None:
         self.db = db
-        kind = self.query("SELECT wr FROM pragma_table_list(?)"
-                          " WHERE type <> 'view'", table)
+        # In another case, the name would escape its stored --omit.
+        kind = self.query("SELECT wr FROM pragma_table_list(?1)"
+                          " WHERE name = ?1 AND type <> 'view'", table)
         if not kind:
-            raise Problem("no such table")
+            raise Problem("no such table (case matters)")
         columns = self.query("SELECT name, pk FROM pragma_table_xinfo(?)"
                              " WHERE hidden <> 1 ORDER BY pk", table)
         names = [name for name, _ in columns]
@@ -231,10 +232,12 @@ class Outbox:
 
     def void_series(self, command: postbag.Command) -> str:
         """The server asks for this after a restore that we have missed."""
-        self.db.execute("UPDATE mirror_table SET key = NULL WHERE"
-                        " substr(series, 1, 12) = CAST(? AS TEXT)",
-                        (command.payload,))
-        return ""
+        match command.arguments():
+            case {"series": str(series)}:
+                self.db.execute("UPDATE mirror_table SET key = NULL"
+                                " WHERE substr(series, 1, 12) = ?", (series,))
+                return ""
+        raise postbag.Reject("the command names no series")
 
     def check_options(self) -> None:
         """The hashes would hide the loss of a message, or a restore."""

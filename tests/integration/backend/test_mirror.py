@@ -21,6 +21,7 @@ import mirrors
 import mirror_handler
 import rig
 from postbag_backend import Message
+from postbag_backend.protocol import structured
 from postbag_backend.testing import deliver
 
 sys.path += [str(mirrors.CLIENT), str(mirrors.SCRIPT.parent)]
@@ -68,16 +69,16 @@ class Case(mirrors.Case):
         deliver(mirror_handler.handle, self.server, *messages)
         return messages
 
-    def carry_commands(self):
+    def carry_commands(self, wrap=bytes):
         """Is a mock of the worker and relay. Returns the commands' number."""
         rows = self.server.execute(
             "UPDATE postbag_command SET state = 'answered'"
             " WHERE state = 'waiting' RETURNING id, name, payload").fetchall()
-        for row in rows:
+        for command, name, payload in rows:
             self.on_gateway(
                 "INSERT INTO inbox(consumer, id, topic, payload, received_ms,"
                 " content_hash) VALUES ('mirror', ?, 'gw/gw1/cmd/' || ?, ?, 0,"
-                " zeroblob(32))", *row)
+                " zeroblob(32))", command, name, wrap(payload))
         return len(rows)
 
     def sync(self, *words, **options):
@@ -205,12 +206,22 @@ class Values(Case):
         self.source = "typo.db"
         self.assertIn("No such file", self.script("t", "--change", code=1))
         self.source = source
+        self.name_copy("T")
+        self.script("T", code=1)
         self.script("t", *key, *omit)
         self.assertNotIn("pw", str([each.payload for each in self.deliver()]))
         self.assertEqual(self.in_copy("t"), self.in_source("t", ["secret"]))
         self.assertEqual(self.in_copy("t", deleted=True), [])
         self.assertEqual(self.status()["t"], WELL)
         self.sync("--change", *key)
+
+    def test_server_gets_a_new_series_also_on_mqtt_311(self):
+        self.create(rows=1)
+        first, *_ = self.sync()
+        self.deliver([first])  # A restored gateway repeats its numbers.
+        self.assertEqual(self.carry_commands(lambda data: structured.encode(
+            {"specversion": "1.0"}, data)), 1)
+        self.assertEqual(len(self.sync()), 2)
 
     def test_handler_refuses_bad_messages_and_ignores_other_topics(self):
         self.create(rows=1)

@@ -13,8 +13,8 @@ id, and then those that it replaces), its `number` within the series, a growing
 - `key`, and the keys' values in `deleted`;
 - `problem`, and `swept`, which says that all rows have been sent.
 
-The command `mirror` names a series that cannot keep the copy right. If that is
-the gateway's present series, it starts a new one, with all rows.
+The command `mirror` names a `series` that cannot keep the copy right. If that
+is the gateway's present series, it starts a new one, with all rows.
 
 Nothing from a gateway becomes a part of an SQL statement.
 """
@@ -76,11 +76,11 @@ def key_text(names: list[str], values: list[object]) -> str:
 
 
 def ask_to_replace(db: Any, gateway: str, series: str) -> None:
-    key = f"mirror {series}"
+    key, payload = f"mirror {series}", to_json(["series"], [series]).encode()
     run(db, "INSERT INTO postbag_command(gateway, name, key, payload)"
         " SELECT ?, 'mirror', ?, ? WHERE NOT EXISTS (SELECT 1 FROM"
         " postbag_command WHERE gateway = ? AND key = ? AND"
-        " state = 'waiting')", gateway, key, series.encode(), gateway, key)
+        " state = 'waiting')", gateway, key, payload, gateway, key)
 
 
 def rank_series(db: Any, gateway: str, name: str,
