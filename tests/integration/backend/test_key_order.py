@@ -324,6 +324,20 @@ class Sqlite(Rules, unittest.TestCase):
         return os.path.join(self.enterContext(tempfile.TemporaryDirectory()),
                             "backend.db")
 
+    def test_unconfirmed_messages_make_the_next_no_costlier(self) -> None:
+        def steps(publish: Publish) -> int:
+            count = mock.Mock(return_value=0)
+            self.db._db.set_progress_handler(count, 10)
+            self.send(publish)
+            self.db._db.set_progress_handler(None, 0)
+            return count.call_count
+
+        self.send(keyed(1))
+        few = steps(keyed(3, 1))
+        self.send(*(keyed(seq, seq - 2) for seq in range(5, 1000, 2)))
+        self.assertLess(steps(keyed(1001, 999)), 2 * few)
+        self.assertEqual(self.applied()[-1], 1001)
+
 
 class Postgresql(Rules, unittest.TestCase):
     def new_database(self) -> str:
