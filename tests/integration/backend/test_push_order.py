@@ -433,6 +433,42 @@ class Keys(Case):
                 self.assertCountEqual(self.accepted, range(202))
                 self.assert_in_order()
 
+    def test_other_keys_do_not_wait_for_the_retries_of_a_failing_one(self):
+        for bad in [0], range(0, 600, 10), [0, 1]:
+            for failure, case in self.cases(REFUSED, BROKEN, batches=[100]):
+                with case, self.subTest(bad=bad):
+                    self.refuse(bad, failure)
+                    for number in range(0, 600, 10):
+                        self.store_keyed([number, number + 1, number + 4])
+                        self.run_for(1)
+                    # The first ones wait until the endpoint is probed.
+                    self.assertLess(max(self.delays.get(each, 99)
+                                        for each in range(204, 600, 10)), 1)
+                    self.assertLess(len(self.calls), 1000)
+                    self.assert_in_order()
+
+    def test_other_keys_pass_a_failing_message_in_arrays(self):
+        for failure, case in self.cases(BROKEN, BUSY, batches=[100]):
+            with case:
+                self.store_keyed(range(2000))
+                self.refuse([0, 1004], failure)
+                self.run_for(120, poll_s=1)
+                self.assertCountEqual(self.accepted, [
+                    n for n in range(2000)
+                    if n % 10 and (n < 1004 or n % 10 != 4)])
+                self.assertLess(len(self.calls), 150)
+                self.assert_in_order()
+
+    def test_rate_limit_does_not_shrink_the_arrays_that_pass(self):
+        self.restart(100)
+        self.store_keyed(range(2000))
+        self.refuse([0], BROKEN)
+        while len(self.accepted) < 100:
+            self.run_for(0.001)
+        self.limit_rate(0.5)
+        self.run_for(30)
+        self.assertEqual(len(self.accepted), 1800)
+
     def test_other_keys_pass_a_message_that_times_out(self):
         self.store_keyed(range(200))
         self.refuse([0], TIMEOUT)
@@ -483,6 +519,12 @@ class Keys(Case):
         self.store_keyed([0, 10, 20])
         self.run_for(700, poll_s=5)
         self.assertEqual((self.dead(), self.accepted), ([0], [10, 20]))
+
+    def test_only_key_goes_on_after_a_refusal_and_a_lasting_503(self):
+        self.judge = lambda numbers: {0: REFUSED, 10: BUSY}.get(numbers[0])
+        self.store_keyed([0, 10, 20])
+        self.run_for(2000, poll_s=5)
+        self.assertEqual((self.dead(), self.accepted), ([0, 10], [20]))
 
     def test_refused_messages_of_a_key_do_not_each_take_seconds(self):
         numbers = range(0, 2000, 10)
@@ -555,6 +597,19 @@ class Keys(Case):
                 self.refuse([0])
                 self.limit_rate(period_s, failure)
                 self.run_for(1000, poll_s=1)
+                self.assertEqual((self.dead(), self.accepted),
+                                 ([0], list(numbers[1:])))
+
+    def test_slow_rate_limit_makes_no_dead_letter_of_a_good_message(self):
+        for period_s in 5, 10:
+            with self.subTest(period_s=period_s):
+                self.restart(1)
+                self.store_keyed(numbers := range(0, 100, 10))
+                self.refuse([0])
+                self.limit_rate(period_s)
+                self.run_for(2000, poll_s=5)
+                self.refuse([0])
+                self.run_for(400, poll_s=5)
                 self.assertEqual((self.dead(), self.accepted),
                                  ([0], list(numbers[1:])))
 

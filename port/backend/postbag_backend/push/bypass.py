@@ -5,9 +5,10 @@ from collections.abc import Iterator
 
 from ..protocol.sequence import Lane
 from . import queue
-from .channel import Channel
+from .channel import REPEATS, Channel
 from .client import Failure
 from .queue import Entry
+from .size import Size
 
 PAGE_FACTOR, LARGEST_PAGE = 8, 512
 
@@ -16,31 +17,49 @@ class Bypass:
     """Goes through the messages after the head, oldest first. It skips the
     head's lane, and each lane in which a message has failed."""
 
-    def __init__(self, channel: Channel, head: Entry) -> None:
+    def __init__(self, channel: Channel, head: Entry, batch: int) -> None:
         self._channel = channel
         self._gateway, self._start = head.message.gateway, head.number + 1
         self.lane = head.lane
         self.has_passed = False  # a message
         self._next = self._start
+        self._has_ended = False
         self._failed: set[Lane | None] = set()
+        self._size = Size(batch, 1)
+        self._repeats = 0  # arrays that have failed in a row
 
-    def pick(self) -> Entry | None:
-        """The next message to post. After the last one, the failed lanes get
-        another chance."""
+    def pick(self) -> list[Entry]:
+        """The messages of the next request, if any."""
         for entry in self._read(self._next):
-            self._next, lane = entry.number + 1, entry.lane
-            if not lane or lane != self.lane and lane not in self._failed:
-                return entry
-        if self._failed:
-            self._next, self._failed = self._start, set()
-        return None
+            if self._may_pass(entry):
+                return list(filter(self._may_pass, self._page(
+                    entry.number, self._size.count)))
+            self._next = entry.number + 1
+        self._has_ended = True
+        return []
 
-    def post(self, entry: Entry) -> Failure | None:
-        """Posts what `pick` has returned."""
-        self._failed.add(entry.lane)  # the request may raise NotSent
-        if not (failure := self._channel.post([entry], is_retry=True)):
-            self._failed.remove(entry.lane)
+    def rewind(self) -> None:
+        """Gives the failed lanes another chance, once all others had one."""
+        if self._has_ended and self._failed:
+            self._next, self._failed = self._start, set()
+        self._has_ended = False
+
+    def post(self, entries: list[Entry]) -> Failure | None:
+        """Posts what `pick` has returned. A refused array is halved, unless a
+        rate limit is the likely cause."""
+        failure = self._channel.post(entries, is_retry=True)
+        if failure and len(entries) > 1:
+            self._repeats += 1
+            if not failure.means_later or self._repeats > REPEATS:
+                self._size.note_refused(len(entries))
+            return failure
+        self._next, self._repeats = entries[-1].number + 1, 0
+        if failure:
+            self._failed.add(entries[0].lane)
+            self._size.forget_limit()
+        else:
             self.has_passed = True
+            self._size.note_accepted(self._size.count)
         return failure
 
     def successors(self, of_any_lane: bool) -> Iterator[Entry]:
@@ -49,10 +68,17 @@ class Bypass:
         return (each for each in self._read(self._start)
                 if each.lane == self.lane or of_any_lane and each.lane)
 
+    def _may_pass(self, entry: Entry) -> bool:
+        lane = entry.lane
+        return not lane or lane != self.lane and lane not in self._failed
+
     def _read(self, start: int) -> Iterator[Entry]:
         page = 1
-        while entries := self._channel.process.transact(
-                False, queue.oldest_of, self._gateway, start, queue.END, page):
+        while entries := self._page(start, page):
             yield from entries
             start = entries[-1].number + 1
             page = min(page * PAGE_FACTOR, LARGEST_PAGE)
+
+    def _page(self, start: int, limit: int) -> list[Entry]:
+        return self._channel.process.transact(
+            False, queue.oldest_of, self._gateway, start, queue.END, limit)

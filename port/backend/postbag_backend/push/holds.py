@@ -12,9 +12,10 @@ messages of the gateway. If one is accepted, the head is postponed, so that the
 gateway can go on.
 
 A head that belongs to a lane is never postponed, because its successors must
-wait for it. The gateway's other messages *bypass* it instead. If it keeps
-failing, a *sweep* posts its successors in order. Once one is accepted, those
-before it in its lane must never be posted again, and so become dead letters.
+wait for it. The gateway's other messages *bypass* it instead, and once one has
+passed, new ones do not wait for the head's backoff. If the head keeps failing,
+a *sweep* posts its successors in order. Once one is accepted, those before it
+in its lane must never be posted again, and so become dead letters.
 While the endpoint accepts nothing, a sweep takes in the other lanes too, since
 each may wait behind a bad message of its own.
 """
@@ -93,6 +94,13 @@ class Hold:
     # Channel.accepted when a quick sweep got that verdict, by message number.
     refused: dict[int, int] = field(default_factory=dict)
 
+    @property
+    def is_bypassed(self) -> bool:
+        """Whether the head must stay, and other messages have passed it."""
+        bypass = self.head.bypass
+        return (self.head.number == self.start and bypass.has_passed
+                and bypass.lane is not None)
+
     def was_overtaken(self, entry: Entry) -> bool:
         """Whether an accepted probe allows this entry to be postponed."""
         return self.credit > 0 and entry.number < self.last and not entry.lane
@@ -100,6 +108,12 @@ class Hold:
 
 def _patience_s(failure: Failure) -> float:
     return SHORT_PATIENCE_S if failure.is_verdict else LONG_PATIENCE_S
+
+
+def _may_be_limited(failure: Failure, cause: Failure) -> bool:
+    """Whether a rate limit may have answered, which the head has used up with
+    the request that failed for `cause`."""
+    return failure.means_later and failure.reason != cause.reason
 
 
 class Holds:
@@ -112,6 +126,7 @@ class Holds:
         self._streak = Streak(channel)  # of turns
         self._gap = 0.0, 0.0  # when it began, and its length
         self._turns = 0
+        self._seen = 0  # the newest number that `wake` has read
         self._soon_until = 0.0
         self._sweep_at = 0.0  # of any gateway
         self._rest = 0, 0.0  # a later time, while Channel.accepted is this
@@ -133,7 +148,8 @@ class Holds:
     def _new_head(self, entry: Entry, failure: Failure) -> Head:
         accepted = self._channel.accepted
         return Head(entry.number, failure.reason, accepted,
-                    Bypass(self._channel, entry), time.monotonic(), accepted)
+                    Bypass(self._channel, entry, self._batch),
+                    time.monotonic(), accepted)
 
     def describe(self) -> str | None:
         """Names the gateways that keep failing while others are accepted, the
@@ -146,6 +162,21 @@ class Holds:
         if len(failing) > NAMED:
             names += f" and {len(failing) - NAMED:,} more"
         return names or None
+
+    def wake(self) -> None:
+        """Gives a turn to the gateways whose new messages can bypass the
+        head."""
+        if not self.gateways:
+            return
+        added = self._channel.process.transact(False, queue.added_after,
+                                               self._seen)
+        now = time.monotonic()
+        for number, gateway in added:
+            self._seen = max(self._seen, number)
+            hold = self.gateways.get(gateway)
+            if hold and hold.due > now and hold.is_bypassed:
+                hold.probes = PROBES
+                hold.due = self._due = 0
 
     def next_due(self) -> Hold | None:
         """The gateway whose turn it is. The turns alternate between the one
@@ -254,7 +285,8 @@ class Holds:
                            is_known and head.failures == QUICK_ATTEMPTS):
                 self._note_progress(hold)
                 return None
-        if head.bypass.lane and head.bypass.has_passed:
+        head.bypass.rewind()
+        if hold.is_bypassed:
             hold.probes = PROBES
         elif failure.is_outage:
             hold.probes = int(hold.failures % OUTAGE_PROBE_EVERY == 0)
@@ -339,6 +371,12 @@ class Holds:
                 break
             if not has_lasted(again):
                 break
+            if _may_be_limited(again, failure):
+                # A rate limit would now give the head the same answer.
+                if not (retried := channel.post([entry], is_retry=True)):
+                    return True
+                if retried.reason == again.reason:
+                    break
             refused.append((later, again))
         if len(refused) > length:
             head.sweep_length = 2 * length
@@ -360,11 +398,10 @@ class Holds:
             now >= until or self._channel.accepted > accepted)
 
     def _post_successor(self, entry: Entry, cause: Failure) -> Failure | None:
-        """Waits for a rate limit, which the head may just have used up."""
+        """Waits a little for a rate limit."""
         for wait_s in RATE_LIMIT_WAITS_S:
             failure = self._channel.post([entry], is_retry=True)
-            if not (failure and failure.means_later
-                    and failure.reason != cause.reason):
+            if not (failure and _may_be_limited(failure, cause)):
                 return failure
             self._channel.process.wait(wait_s, failure.reason)
         return self._channel.post([entry], is_retry=True)
@@ -403,22 +440,23 @@ class Holds:
     def _bypass(self, hold: Hold, probes: int,
                 failure: Failure | None) -> Failure | None:
         """Probes without changing the order of a lane. If the head must stay,
-        each accepted probe is followed by another."""
+        another probe follows each accepted one, and each refused array."""
         head, channel = hold.head, self._channel
         for _ in range(probes):
-            if not (entry := head.bypass.pick()):
+            if not (entries := head.bypass.pick()):
                 break
-            if failure := head.bypass.post(entry):
+            if (failure := head.bypass.post(entries)) and len(entries) == 1:
                 if channel.pause_s:
                     self._wait(hold, backoff_s(hold.failures))
                 if failure.is_outage or channel.pause_s:
                     break
-            elif head.bypass.lane:
+            elif head.bypass.lane or failure:
                 hold.probes = PROBES
+                self._soon_until = time.monotonic() + SOON_S
                 self._wait(hold, 0)
-                return None
+                return failure
             else:
-                self._note_overtaken(hold, entry)
+                self._note_overtaken(hold, entries[-1])
                 return None
         hold.due = max(hold.due, head.due)
         return failure

@@ -206,6 +206,14 @@ def last_gateways(db: Database) -> list[str]:
         f" ORDER BY number DESC LIMIT {RECENT}")]
 
 
+def added_after(db: Database, number: int) -> list[tuple[int, str]]:
+    """The number and gateway of the newest messages after this number,
+    beginning with the last."""
+    return [(each, str(gateway)) for each, gateway in db.run(
+        "SELECT number, gateway FROM postbag_push WHERE number > ?"
+        f" ORDER BY number DESC LIMIT {RECENT}", number)]
+
+
 def due(db: Database) -> list[Entry]:
     """A postponed message whose time has come, if any."""
     return _select(db, "due_ms <= {now} ORDER BY due_ms LIMIT 1")

@@ -57,6 +57,7 @@ class Sender:
         """Makes a few requests, or waits."""
         with contextlib.suppress(NotSent):
             self._postponed.step()
+            self._holds.wake()
             has_posted = self._take_turn()
             if not self._post_oldest():
                 self._turn_at = 0
