@@ -40,10 +40,14 @@ struct bulk_limit {
      * The measurement is then repeated. */
     int is_in_doubt;
     int64_t measured_us;
+    int64_t next_us; /* no bulk follows a bundle in flight before this time */
 };
 
 /* Call for each new connection, with the duration of its handshake. */
 void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us);
+/* Call for each packet that is sent.  After a bundle, the next bulk must wait a while. */
+void postbag__bulk_limit_space(
+    struct bulk_limit *b, const struct slot *slot, int64_t now_us);
 /* Call for each PUBACK of a bulk packet.  Raises or lowers the limit, depending on
  * how long the PUBACK took. */
 void postbag__bulk_limit_update(
@@ -70,6 +74,12 @@ static inline void bulk_limit_release(struct bulk_limit *b, uint32_t packet)
     b->in_flight--;
     if (packet == b->large)
         b->large = 0;
+}
+
+/* Returns the earliest time for the next bulk packet. */
+static inline int64_t bulk_limit_ready_us(const struct bulk_limit *b)
+{
+    return b->in_flight > 0 ? b->next_us : 0;
 }
 
 /* Returns 1 if another bulk packet may be sent.

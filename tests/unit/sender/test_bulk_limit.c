@@ -257,10 +257,15 @@ PLAIN_CASE(test_bulk_limit_keeps_a_lossy_link_busy)
 
 enum { SEGMENT = 1400 };
 
-/* Sends bundles of at least two whole rows while the limit allows. */
-static void send_bundles(struct path *p, int64_t rate, uint32_t row)
+/* Sends bundles of at least two whole rows while the limit allows, until a PUBACK
+ * arrives.  The broker holds those until held_us. */
+static void send_bundles(
+    struct path *p, int64_t rate, uint32_t row, int64_t held_us)
 {
-    while (bulk_limit_allows(&p->limit, &p->window)) {
+    while (bulk_limit_allows(&p->limit, &p->window) &&
+           bulk_limit_ready_us(&p->limit) <=
+               greater(held_us, p->puback_us[p->answered % RING])) {
+        p->now_us = greater(p->now_us, bulk_limit_ready_us(&p->limit));
         unsigned at = p->sent++ % RING;
         int64_t rows = greater(bulk_limit_bundle(&p->limit) / row, 2);
         uint32_t packet = (uint32_t)rows * row;
@@ -275,6 +280,7 @@ static void send_bundles(struct path *p, int64_t rate, uint32_t row)
             greater(p->free_us, p->now_us) + (int64_t)packet * SECOND / rate;
         p->puback_us[at] = p->free_us + FAR_US;
         bulk_limit_take(&p->limit, packet, FAR_US / MS);
+        postbag__bulk_limit_space(&p->limit, &p->slots[at], p->now_us);
     }
 }
 
@@ -289,7 +295,7 @@ static int64_t drain_bundles(int64_t rate, uint32_t row)
     postbag__bulk_limit_restart(&p.limit, 60 * SECOND);
     p.limit.has_queued = 1;
     for (int64_t held_us = 0; p.now_us < 120 * SECOND;) {
-        send_bundles(&p, rate, row);
+        send_bundles(&p, rate, row, held_us);
         p.now_us = greater(held_us, p.puback_us[p.answered % RING]);
         held_us =
             greater(p.free_us, p.now_us) + SEGMENT * SECOND / rate + FAR_US;
@@ -312,7 +318,7 @@ PLAIN_CASE(test_bulk_limit_fills_a_link_with_bundles_of_any_rows)
 
     for (int64_t rate = 10000; rate <= 160000; rate *= 2)
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-            assert_in_range(drain_bundles(rate, rows[i]), 70, 100);
+            assert_in_range(drain_bundles(rate, rows[i]), 85, 100);
 }
 
 int main(void)
