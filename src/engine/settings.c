@@ -408,7 +408,7 @@ static int store_prefixes(const struct settings *s)
         postbag__receipt_is_used(&dest) == 1)
         return POSTBAG_OK;
     return postbag__prefixes_set(
-        dest.db, dest.name, c->topic_prefixes, c->reply_topics);
+        dest.db, s->ctx->port, dest.name, c->topic_prefixes, c->reply_topics);
 }
 
 /* Warns if sector_padding is on but a page is smaller than a sector.  Several pages

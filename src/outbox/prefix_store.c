@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/topicfilter.h"
 #include "outbox/wire_form.h"
+#include "schema/added_tables.h"
 #include "schema/on_demand_sql.h"
 
 /* The destination's name follows in hex, since SQLite ignores case in names. */
@@ -195,8 +196,19 @@ static int write_rule(struct db *db, const char *dest, const char *trigger)
     return err == POSTBAG_OK ? postbag__exec(db, trigger) : err;
 }
 
-int postbag__prefixes_set(struct db *db, const char *dest, const char *prefixes,
-    const char *reply_topics)
+static int replace_rule(struct db *db, const struct postbag_port *port,
+    const char *dest, const char *trigger)
+{
+    int64_t version = 0;
+    int err = postbag__runs_version(db, &version);
+
+    if (err == POSTBAG_OK)
+        err = write_rule(db, dest, trigger);
+    return err == POSTBAG_OK ? postbag__runs_keep(db, port, version) : err;
+}
+
+int postbag__prefixes_set(struct db *db, const struct postbag_port *port,
+    const char *dest, const char *prefixes, const char *reply_topics)
 {
     struct arena sql = {0};
     const char *trigger =
@@ -207,7 +219,7 @@ int postbag__prefixes_set(struct db *db, const char *dest, const char *prefixes,
                   : postbag__fail(&db->fault, sql.err, "no memory");
 
     if (err == 0 && (err = postbag__begin(db, DB_FULL)) == POSTBAG_OK)
-        err = postbag__db_end(db, write_rule(db, dest, trigger));
+        err = postbag__db_end(db, replace_rule(db, port, dest, trigger));
     postbag__arena_free(&sql);
     /* A damaged table must not keep the relay from starting and repairing it. */
     return err == 1 || err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;

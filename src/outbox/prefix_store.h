@@ -19,8 +19,9 @@ POSTBAG_CHECK int postbag__prefixes_check(
 /* Stores the rule in a transaction of its own, or removes it if `prefixes` is
  * empty.  `reply_topics` is a valid value of that option, or NULL.  Writes nothing if
  * nothing changes. */
-POSTBAG_CHECK int postbag__prefixes_set(struct db *db, const char *dest,
-    const char *prefixes, const char *reply_topics);
+POSTBAG_CHECK int postbag__prefixes_set(struct db *db,
+    const struct postbag_port *port, const char *dest, const char *prefixes,
+    const char *reply_topics);
 /* Returns 1 if the destination has a rule, 0, or an error. */
 POSTBAG_CHECK int postbag__prefixes_exist(struct db *db, const char *dest);
 /* Suspends the rules of all destinations, or puts them in force again.  Do both in one

@@ -70,7 +70,7 @@ int postbag__tables_create(struct db *db)
 int postbag__runs_carry_over(struct db *db, int64_t version)
 {
     int64_t first = 0;
-    int err = SQL_GET(db, "SELECT " SCHEMA_VERSION, SQL_TO(&first));
+    int err = postbag__runs_version(db, &first);
 
     if (err == POSTBAG_OK)
         err =
@@ -88,6 +88,38 @@ int postbag__runs_carry_over(struct db *db, int64_t version)
         db, "UPDATE main.inbox_run SET schema_version = " SCHEMA_VERSION);
 }
 
+int postbag__runs_version(struct db *db, int64_t *version_out)
+{
+    return SQL_GET(db, "SELECT " SCHEMA_VERSION, SQL_TO(version_out));
+}
+
+int postbag__runs_keep(
+    struct db *db, const struct postbag_port *port, int64_t version)
+{
+    const struct postbag_fault was = db->fault;
+    int64_t bytes = 0;
+
+    if (!postbag__has_column(db, "inbox_run", "epoch") ||
+        SQL_FIND(db,
+            "SELECT 1 FROM main.inbox_run WHERE schema_version = ?1"
+            " AND ?1 <> " SCHEMA_VERSION,
+            SQL_INT(version)) == 0)
+        return POSTBAG_OK;
+    int err = postbag__exec(db, "SAVEPOINT runs");
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__growth_read(db, &bytes);
+    if (err == POSTBAG_OK)
+        err = postbag__runs_carry_over(db, version);
+    if (err == POSTBAG_OK)
+        err = postbag__growth_check(db, port, bytes);
+    if (err == POSTBAG_OK || !postbag__in_transaction(db))
+        return err;
+    db->fault = was;
+    return postbag__exec(db, "ROLLBACK TO runs");
+}
+
 int postbag__tables_add(struct db *db)
 {
     int64_t before = 0;
@@ -95,7 +127,7 @@ int postbag__tables_add(struct db *db)
 
     if (err != 1)
         return err;
-    err = SQL_GET(db, "SELECT " SCHEMA_VERSION, SQL_TO(&before));
+    err = postbag__runs_version(db, &before);
     if (err == POSTBAG_OK)
         err = postbag__tables_create(db);
     return err == POSTBAG_OK ? postbag__runs_carry_over(db, before) : err;

@@ -36,4 +36,11 @@ void postbag__tables_upgrade(struct db *db, const struct postbag_port *port);
  * get that value, and all others are deleted. */
 POSTBAG_CHECK int postbag__runs_carry_over(struct db *db, int64_t version);
 
+/* Call these two around a change of the schema that does not concern the inbox, in the same
+ * transaction and without an open query.  The relay's runs then still count, unless the disk
+ * is nearly full. */
+POSTBAG_CHECK int postbag__runs_version(struct db *db, int64_t *version_out);
+POSTBAG_CHECK int postbag__runs_keep(
+    struct db *db, const struct postbag_port *port, int64_t version);
+
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/lesser.h"
+#include "schema/added_tables.h"
 #include "schema/on_demand_sql.h"
 
 _Static_assert(CLOCK_TRUSTED == 0 && CLOCK_DOUBTED == 2, "they are stored");
@@ -105,12 +106,24 @@ static int write_row(const struct sender_context *ctx, int n,
         SQL_INT_IF(has_times, span->start_ms));
 }
 
+/* The relay's start may have left the table out. */
+static int add_table(const struct sender_context *ctx)
+{
+    int64_t version = 0;
+    int err = postbag__runs_version(ctx->db, &version);
+
+    if (err == POSTBAG_OK)
+        err = postbag__exec(ctx->db, CREATE_OUTBOX_DOUBT);
+    return err == POSTBAG_OK ? postbag__runs_keep(ctx->db, ctx->port, version)
+                             : err;
+}
+
 int postbag__doubts_write(const struct sender_context *ctx,
     const struct clock_span *spans, int count,
     const struct doubted_ranges *ranges)
 {
     assert(postbag__in_transaction(ctx->db));
-    int err = postbag__exec(ctx->db, CREATE_OUTBOX_DOUBT);
+    int err = add_table(ctx);
 
     if (err == POSTBAG_OK)
         err = SQL_RUN(ctx->db, "DELETE FROM main.outbox_doubt WHERE dest = ?1",

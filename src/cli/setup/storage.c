@@ -266,8 +266,9 @@ static int write_receipts(struct db *db, const struct postbag_config *c)
 
 /* A database that a relay has used may still serve a program with another file.  So it
  * gets no new rule.  But a rule for topics that it has must follow a new name. */
-static int write_rules(struct db *db, const struct config *file)
+static int write_rules(struct postbag_admin *admin, const struct config *file)
 {
+    struct db *db = &admin->db;
     const struct postbag_config *c = &file->engine;
     int is_unused =
         SQL_FIND(db, "SELECT 1 FROM outbox_dest WHERE name = 'main'"
@@ -281,7 +282,7 @@ static int write_rules(struct db *db, const struct config *file)
                                                      : POSTBAG_OK;
     if (err != POSTBAG_OK)
         return err;
-    return postbag__prefixes_set(db, "main",
+    return postbag__prefixes_set(db, admin->port, "main",
         c->topic_prefixes != NULL ? c->topic_prefixes : "", c->reply_topics);
 }
 
@@ -295,7 +296,7 @@ static int store_rules(const struct postbag_admin_config *config,
 
     if (err != POSTBAG_OK)
         return err;
-    err = write_rules(&admin->db, file);
+    err = write_rules(admin, file);
     *why = admin->db.fault;
     postbag_admin_close(admin);
     return err;

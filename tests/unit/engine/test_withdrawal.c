@@ -297,7 +297,8 @@ static void mark_in_older_database(struct engine_fixture *d, const char *sql)
     sql_run(d->t.app,
         "DROP TABLE outbox_detach; DROP TABLE outbox_discard;"
         "DROP TABLE outbox_discarded; DROP TABLE inbox_once;"
-        "DROP TABLE inbox_interruption; DROP TABLE inbox_fetch; %s;"
+        "DROP TABLE inbox_interruption; DROP TABLE inbox_fetch;"
+        "DROP TABLE outbox_doubt; %s;"
         "UPDATE inbox_run SET schema_version ="
         " (SELECT schema_version FROM pragma_schema_version);"
         "PRAGMA wal_checkpoint(TRUNCATE)",
@@ -337,14 +338,55 @@ CASE(test_mark_outlasts_the_tables_that_an_upgrade_adds)
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
 }
 
-CASE(test_run_takes_no_unchecked_free_page_for_the_added_tables)
+static int is_unsynced(void *ctx)
 {
+    (void)ctx;
+    return 1;
+}
+
+CASE(test_run_takes_no_unchecked_free_page_and_outlasts_the_first_doubt)
+{
+    d->c.receipt_topic = "receipts";
     mark_in_older_database(d,
         "CREATE TABLE large AS SELECT zeroblob(17 << 20);"
         "CREATE TABLE gone AS SELECT zeroblob(50000); DROP TABLE gone");
+    d->sim.port.is_clock_unsynced = is_unsynced;
     start(d);
+    sql_run(d->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
+    step_ms(d, 10000);
     assert_false(has_added_tables(d));
+    assert_true(sql_get(d->t.app, "SELECT count(*) FROM outbox_doubt") > 0);
     assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+/* An upgrade rewrites the trigger, as a changed option does. */
+CASE(test_mark_outlasts_a_new_trigger_for_topic_prefixes)
+{
+    d->c.topic_prefixes = "res,health";
+    start_and_mark(d);
+    d->c.topic_prefixes = "res,health,t";
+    start(d);
+    assert_string_equal(withdraw(d, "x"), WITHDRAWN);
+}
+
+CASE(test_new_trigger_revives_no_mark_of_a_copied_database)
+{
+    start_and_mark(d);
+    stop_relay(d);
+    sql_run(d->t.app, "VACUUM");
+    d->c.topic_prefixes = "res,health";
+    start(d);
+    assert_string_equal(withdraw(d, "x"), UNKNOWN("changed"));
+}
+
+CASE(test_new_trigger_needs_no_room_for_the_runs)
+{
+    d->c.topic_prefixes = "res,health,t";
+    mark_in_older_database(
+        d, "CREATE TABLE large AS SELECT zeroblob(500000); VACUUM");
+    d->c.topic_prefixes = "res,health";
+    assert_int_equal(run_at_quota(d), SQLITE_OK);
+    assert_true(reported[0] != '\0');
 }
 
 CASE(test_run_needs_no_room_for_the_added_tables)
