@@ -13,6 +13,7 @@
 #include "sender/receipts/parts.h"
 #include "sender/receipts/receipts.h"
 #include "sender/receipts/setup.h"
+#include "sender/retry/retry.h"
 
 enum {
     UNIT_BYTES = 4096,
@@ -60,12 +61,15 @@ static uint32_t stored_chain(const struct receipts *r, const struct row *row)
 
 /* A relay that runs only briefly must also give up a row that holds up its key.  So an owed
  * row starts as exhausted if its stored attempts are used up.  They may include its failures
- * before the delivery, and the delivery itself, which alone must not use them up. */
+ * before the delivery, and the delivery itself, which alone must not use them up.  A suspect
+ * can fail more often than max_attempts allows: SUSPICION_FAILURES times, and once more if it
+ * is then parked. */
 static uint16_t stored_resends(const struct receipts *r, int64_t seq)
 {
     uint32_t most = max_attempts_of(r->ctx->config->max_attempts);
+    int64_t failures = greater(most, SUSPICION_FAILURES + 1);
 
-    return postbag__receipt_attempts(&r->ctx->dest, seq) > most + INT64_C(1)
+    return postbag__receipt_attempts(&r->ctx->dest, seq) > failures + 1
                ? (uint16_t)lesser(most, UINT16_MAX)
                : 0;
 }

@@ -3,6 +3,7 @@
  * loss.  The attribute sequenceafter tells it which message must come first. */
 #include "admin/resend_store.h"
 #include "mock_consumer.h"
+#include "poison.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
@@ -370,6 +371,31 @@ CASE(test_refusal_before_a_restart_leaves_a_lost_message_its_resend)
     consumer.loses_payload = NULL;
     serve_s(bench_up(b), 30);
     assert_int_equal(count_of("got WHERE payload = 'a'"), 1);
+}
+
+/* A suspect's attempts have their own limit, whatever max_attempts is. */
+CASE(test_lost_message_that_was_a_suspect_gets_its_resend)
+{
+    b->r.options.max_attempts = 1;
+    b->r.options.reconnect_cap_ms = b->r.options.retry_cap_ms = 1000;
+    bench_up(b)->out->auto_settle = 0;
+    consumer.loses_payload = "a";
+    put_with(b, "bad", "a", "", "");
+    while (strcmp(held_now(b), "bad retry 2") != 0) {
+        assert_true(delivered(b) < 1000);
+        relay_put(&b->r, "other", 1);
+        ack_all_but_bad(&b->r, 10);
+        if (is_topic_in_flight(&b->r, "bad"))
+            fake_lose(b->r.out, POSTBAG_EREFUSED, 0x97);
+    }
+    while (held_now(b)[0] != '\0')
+        serve_once(&b->r, "-");
+    next_relay(b);
+    b->r.options.max_attempts = 1;
+    consumer.loses_payload = NULL;
+    serve_s(bench_up(b), 30);
+    assert_string_equal(held_now(b), "");
+    assert_string_equal(payloads_on("bad"), "a");
 }
 
 CASE(test_waiting_messages_do_not_stop_other_keys)
