@@ -97,8 +97,10 @@ static int drop(struct sender *s, int lane, struct entry *e, enum outcome why)
     return e->state == ENTRY_SETTLED ? ATTEMPT_END_LANE : ATTEMPT_SKIPPED;
 }
 
-/* Makes a dead letter of a row that can never be sent.  db->fault has the
- * reason. */
+/* Makes a dead letter of a row that can never be sent.  db->fault has the reason.
+ *
+ * Only EINVAL from reading or transmitting the row shows that.  A write returns EINVAL too,
+ * if an application's trigger refuses it. */
 static int dead_letter(struct sender *s, int lane, struct entry *e)
 {
     return restart_lane(s, postbag__held_queue_add(&s->held, lane, e, HOLD_DEAD,
@@ -120,6 +122,18 @@ static int drop_if_damaged(struct sender *s, int lane, struct entry *e)
 
 /* ---- sending a row of the log ---- */
 
+static int transmit_log_row(struct sender *s, const struct turn *t,
+    struct entry *e, const struct row *row)
+{
+    int err = postbag__transmit_row(&s->transmit, t, row, 0, 0);
+
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_EINVAL ? dead_letter(s, t->lane, e) : err;
+    e->batch = 0;
+    e->state = ENTRY_FLYING;
+    return ATTEMPT_SENT;
+}
+
 /* Sends one row alone, not in a batch.  The row has passed all checks. */
 static int send_log_row(
     struct sender *s, const struct turn *t, struct entry *e, struct row *row)
@@ -140,14 +154,7 @@ static int send_log_row(
     row->retain = row->retain && !e->is_outdated;
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, e->turned_down != 0);
-    if (err == POSTBAG_OK)
-        err = postbag__transmit_row(&s->transmit, t, row, 0, 0);
-    if (err == POSTBAG_OK) {
-        e->batch = 0;
-        e->state = ENTRY_FLYING;
-        return ATTEMPT_SENT;
-    }
-    return err;
+    return err == POSTBAG_OK ? transmit_log_row(s, t, e, row) : err;
 }
 
 /* Reads the row into *out.  If batching is off, it also reads the following rows in
@@ -211,11 +218,9 @@ static int fetch_and_send(
         result = postbag__batch_send(&s->batch, t, e, &row);
     if (result == ATTEMPT_PROCEED)
         result = send_log_row(s, t, e, &row);
-    if (result >= 0)
-        return result;
-    if (postbag__flow_defers(&s->flow, t, result))
-        return ATTEMPT_END_STEP;
-    return result == POSTBAG_EINVAL ? dead_letter(s, t->lane, e) : result;
+    return result < 0 && postbag__flow_defers(&s->flow, t, result)
+               ? ATTEMPT_END_STEP
+               : result;
 }
 
 /* Tries to send a row of the log.  It first makes the checks that need only the
@@ -268,6 +273,17 @@ static int drop_damaged_held(struct sender *s, int64_t seq)
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }
 
+static int transmit_held(
+    struct sender *s, const struct turn *t, const struct row *row, int is_alone)
+{
+    int err = postbag__transmit_row(&s->transmit, t, row, 1, is_alone);
+
+    if (err != POSTBAG_EINVAL)
+        return err == POSTBAG_OK ? ATTEMPT_SENT : err;
+    return restart_lane(s, postbag__held_queue_dead_letter(
+                               &s->held, row->seq, s->ctx.db->fault.text, 0));
+}
+
 static int send_held(struct sender *s, const struct turn *t, struct row *row)
 {
     int is_alone = 0;
@@ -288,16 +304,11 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, 1);
     postbag__receipts_chain(&s->receipts, row);
-    if (err == POSTBAG_OK)
-        err = postbag__transmit_row(&s->transmit, t, row, 1, is_alone);
-    if (err == POSTBAG_OK)
-        return ATTEMPT_SENT;
-    if (postbag__flow_defers(&s->flow, t, err))
-        return ATTEMPT_END_STEP;
-    if (err != POSTBAG_EINVAL)
-        return err;
-    return restart_lane(s, postbag__held_queue_dead_letter(
-                               &s->held, row->seq, s->ctx.db->fault.text, 0));
+    int result = err == POSTBAG_OK ? transmit_held(s, t, row, is_alone) : err;
+
+    return result < 0 && postbag__flow_defers(&s->flow, t, result)
+               ? ATTEMPT_END_STEP
+               : result;
 }
 
 int postbag__attempt_held_row(

@@ -303,7 +303,8 @@ CASE(test_crash_does_not_count_against_a_row_whose_send_was_put_off)
     assert_string_equal(stored_crash_mark(b, 0), "1|2");
 }
 
-CASE(test_marked_row_is_sent_although_dead_letters_cannot_be_trimmed)
+/* `fault` is an SQL expression that fails. */
+static void expect_send_despite_failed_trim(struct bench *b, const char *fault)
 {
     struct relay *r = bench_up(b);
 
@@ -314,8 +315,10 @@ CASE(test_marked_row_is_sent_although_dead_letters_cannot_be_trimmed)
     relay_put(r, "t", 1);
     relay_run_ms(r, 10);
     crash_relay(b);
-    sql_run(b->w.t.app, "CREATE TRIGGER mock_fault BEFORE DELETE ON outbox_held"
-                        " BEGIN SELECT json('malformed'); END");
+    sql_run(b->w.t.app,
+        "CREATE TRIGGER mock_fault BEFORE DELETE ON outbox_held"
+        " BEGIN SELECT %s; END",
+        fault);
     r->options.dead_max_rows = 1;
     relay_open(r);
     relay_idle_ms(r, 10000);
@@ -323,6 +326,35 @@ CASE(test_marked_row_is_sent_although_dead_letters_cannot_be_trimmed)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 3);
     assert_int_equal(r->out->in_flight, 1);
     sql_run(b->w.t.app, "DROP TRIGGER mock_fault");
+}
+
+CASE(test_marked_row_is_sent_although_dead_letters_cannot_be_trimmed)
+{
+    expect_send_despite_failed_trim(b, "json('malformed')");
+}
+
+CASE(test_marked_row_is_sent_although_a_trigger_keeps_dead_letters)
+{
+    expect_send_despite_failed_trim(b, "RAISE(ABORT, 'keep it')");
+}
+
+CASE(test_row_waits_while_a_trigger_refuses_its_crash_mark)
+{
+    struct relay *r = &b->r;
+
+    relay_put(r, "t", 1);
+    crash_in_flight(b, 1);
+    sql_run(b->w.t.app,
+        "CREATE TRIGGER mock_fault BEFORE UPDATE ON outbox_cursor"
+        " WHEN new.deaths > 0 BEGIN SELECT RAISE(ABORT, 'no mark'); END");
+    relay_open(r);
+    relay_idle_ms(r, 10000);
+    assert_string_equal(held(b), "");
+    assert_has(r->log, "no mark");
+    sql_run(b->w.t.app, "DROP TRIGGER mock_fault");
+    r->out->auto_settle = 1;
+    relay_run_ms(r, 5000);
+    expect_delivered_none_held(b, 1);
 }
 
 CASE(test_sending_one_row_at_a_time_continues_after_a_further_crash)

@@ -61,6 +61,25 @@ CASE(test_refusal_resets_the_crash_count_of_a_held_row)
     assert_string_equal(held(b), "t1|retry|2|0");
 }
 
+CASE(test_held_row_waits_while_a_trigger_refuses_its_crash_mark)
+{
+    struct relay *r = &b->r;
+
+    hold(b, 1);
+    b->w.sim.boot++;
+    sql_run(b->w.t.app,
+        "CREATE TRIGGER mock_fault BEFORE UPDATE ON outbox_held"
+        " WHEN new.deaths > 0 BEGIN SELECT RAISE(ABORT, 'no mark'); END");
+    relay_open(r);
+    relay_idle_ms(r, 10000);
+    assert_string_equal(held(b), "t1|retry|1|0");
+    assert_has(r->log, "no mark");
+    sql_run(b->w.t.app, "DROP TRIGGER mock_fault");
+    r->out->auto_settle = 1;
+    relay_run_ms(r, 5000);
+    expect_delivered_none_held(b, 1);
+}
+
 CASE(test_held_rows_are_sent_one_at_a_time_after_two_crashes)
 {
     hold(b, 2);
