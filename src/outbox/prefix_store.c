@@ -15,6 +15,8 @@
 
 /* The destination's name follows in hex, since SQLite ignores case in names. */
 #define TRIGGER_PREFIX "outbox_prefixes_"
+/* This precedes each prefix in the trigger. */
+#define PREFIX_TEST " AND instr(NEW.topic, "
 
 /* Returns the length of the prefix at *at without the spaces around it, and moves
  * *at to its first character.  *next becomes the next prefix, or NULL. */
@@ -120,7 +122,7 @@ static const char *make_trigger(struct arena *sql, const char *dest,
     for (const char *at = prefixes; at != NULL; at = next) {
         size_t len = take_prefix(&at, &next);
 
-        add_literal(sql, " AND instr(NEW.topic, '", at, len);
+        add_literal(sql, PREFIX_TEST "'", at, len);
         add(sql, ") <> 1");
     }
     add_literal(sql,
@@ -225,11 +227,18 @@ int postbag__prefixes_set(struct db *db, const struct postbag_port *port,
     return err == 1 || err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
 }
 
-int postbag__prefixes_exist(struct db *db, const char *dest)
+/* Only the trigger has the prefixes, so this looks there for each beginning of the topic. */
+int postbag__prefixes_exclude(
+    struct db *db, const char *dest, const char *topic)
 {
-    int found = is_set(db, dest, NULL);
-
-    return found < 0 ? found : !found;
+    return SQL_FIND(db,
+        "WITH RECURSIVE b(text) AS (SELECT ?2 UNION ALL"
+        " SELECT substr(text, 1, length(text) - 1) FROM b WHERE text <> '')"
+        " SELECT 1 FROM sqlite_schema WHERE type = 'trigger'"
+        " AND name = '" TRIGGER_PREFIX "' || hex(?1) AND NOT EXISTS"
+        " (SELECT 1 FROM b WHERE instr(sql, '" PREFIX_TEST
+        "' || quote(text) || ')'))",
+        SQL_TEXT(dest), SQL_TEXT(topic));
 }
 
 /* No destination has a negative epoch. */

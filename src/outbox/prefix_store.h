@@ -22,8 +22,10 @@ POSTBAG_CHECK int postbag__prefixes_check(
 POSTBAG_CHECK int postbag__prefixes_set(struct db *db,
     const struct postbag_port *port, const char *dest, const char *prefixes,
     const char *reply_topics);
-/* Returns 1 if the destination has a rule, 0, or an error. */
-POSTBAG_CHECK int postbag__prefixes_exist(struct db *db, const char *dest);
+/* Returns 1 if the destination has a rule and `topic` has none of its prefixes, 0, or
+ * an error. */
+POSTBAG_CHECK int postbag__prefixes_exclude(
+    struct db *db, const char *dest, const char *topic);
 /* Suspends the rules of all destinations, or puts them in force again.  Do both in one
  * transaction. */
 POSTBAG_CHECK int postbag__prefixes_suspend(struct db *db, int is_suspended);

@@ -23,6 +23,7 @@
 #include "outbox/receipt_options.h"
 #include "outbox/receipt_store.h"
 #include "postbag/linux.h"
+#include "postbag/paho.h"
 #include "postbag/port.h"
 #include "state/relay_state.h"
 
@@ -265,16 +266,20 @@ static int write_receipts(struct db *db, const struct postbag_config *c)
 }
 
 /* A database that a relay has used may still serve a program with another file.  So it
- * gets no new rule.  But a rule for topics that it has must follow a new name. */
-static int write_rules(struct postbag_admin *admin, const struct config *file)
+ * keeps its rules, unless the one for topics excludes a new name. */
+static int write_rules(
+    struct postbag_admin *admin, const struct config *file, const char *name)
 {
     struct db *db = &admin->db;
     const struct postbag_config *c = &file->engine;
+    char own[sizeof("gw//") + POSTBAG_PAHO_NAME_SIZE];
+
+    (void)snprintf(own, sizeof(own), "gw/%s/", name);
     int is_unused =
         SQL_FIND(db, "SELECT 1 FROM outbox_dest WHERE name = 'main'"
                      " AND (SELECT max(epoch) FROM outbox_dest) = 0");
     int needs_rule =
-        is_unused != 0 ? is_unused : postbag__prefixes_exist(db, "main");
+        is_unused != 0 ? is_unused : postbag__prefixes_exclude(db, "main", own);
 
     if (needs_rule != 1)
         return needs_rule;
@@ -289,14 +294,14 @@ static int write_rules(struct postbag_admin *admin, const struct config *file)
 /* Stores the file's receipts and its rule for topics, so that they also apply to a
  * program that puts or relays before the configured relay's first start. */
 static int store_rules(const struct postbag_admin_config *config,
-    const struct config *file, struct postbag_fault *why)
+    const struct config *file, const char *name, struct postbag_fault *why)
 {
     struct postbag_admin *admin;
     int err = postbag_admin_open(&admin, config, why);
 
     if (err != POSTBAG_OK)
         return err;
-    err = write_rules(admin, file);
+    err = write_rules(admin, file, name);
     *why = admin->db.fault;
     postbag_admin_close(admin);
     return err;
@@ -323,7 +328,7 @@ int storage_make_database(const struct plan *p, const struct config *file)
     mode_t mask = umask(077);
     int err = postbag_admin_init(&config, 0, &why);
     if (err == POSTBAG_OK && relay_life_of_any(p->db) != RELAY_RUNS)
-        err = store_rules(&config, file, &why);
+        err = store_rules(&config, file, p->name, &why);
     (void)umask(mask);
     if (err != POSTBAG_OK)
         return cli_fail(p->db, &why);

@@ -54,6 +54,19 @@ class Prefixes(RelayCase):
         self.wait_for_status(delivered=1, unconfirmed=1)
         self.ok("verify", self.db)
 
+    def test_further_setup_changes_the_rule_only_for_a_new_name(self) -> None:
+        def set_up(name: str) -> None:
+            self.ok("setup", f"tcp://127.0.0.1:{self.port}", "--offline",
+                    "--remote", "--name", name, "--db", self.db,
+                    "--config", self.path(f"{name}.ini"))
+
+        self.edit(LINE, "topic_prefixes = solar/,gw/gw\n")
+        self.assertEqual(self.start().stop(), OK)
+        set_up("gw1")
+        self.put("solar/a", "x")
+        set_up("other")
+        self.assert_refused("solar/a", "one of gw/other/")
+
     def test_deleting_the_line_ends_the_rule(self) -> None:
         self.assertEqual(self.start().stop(), OK)
         self.edit(LINE, "")
