@@ -12,13 +12,7 @@ struct receipt_options {
     struct wire_rules rules;
     const char *topic;
     uint32_t receipt_s, window;
-    /* The part of `window` that needs no quick receipts, or 0 for all of it.  Only a
-     * resend reads it. */
-    uint32_t first_window;
 };
-
-/* A lane returns to its first window once a receipt is this much later than receipt_s. */
-enum { RECEIPT_LATE_S = 60 };
 
 enum {
     RECEIPT_OPTIONS_NONE,

@@ -5,7 +5,6 @@
 
 #include "base/arena.h"
 #include "base/config.h"
-#include "base/lesser.h"
 #include "base/log.h"
 #include "base/shared.h"
 #include "db/db.h"
@@ -73,17 +72,6 @@ static inline int sender_uses_receipts(const struct sender_context *ctx)
 static inline int sender_uses_bundles(const struct sender_context *ctx)
 {
     return ctx->config->bundle_topic[0] != '\0' && sender_uses_receipts(ctx);
-}
-
-/* Returns the receipt window that a lane starts with.  With bundles, a backlog must earn
- * the rest of receipt_window by quick answers.  Otherwise each gateway of a returning fleet
- * would put all of it ahead of the others' alarms. */
-static inline uint32_t sender_first_window(const struct sender_context *ctx)
-{
-    enum { WITH_BUNDLES = 500 };
-
-    return (uint32_t)lesser(ctx->config->receipt_window,
-        sender_uses_bundles(ctx) ? WITH_BUNDLES : UINT32_MAX);
 }
 
 /* Returns 1 if the back end will be asked for a receipt for this row. */

@@ -51,7 +51,7 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
         if (r->list.lanes[i].unasked >=
             (is_any_enough ? 1
                            : lesser(r->lanes[i].window / 2,
-                                 INT64_C(2) * sender_first_window(r->ctx))))
+                                 INT64_C(2) * first_window(r))))
             return 1;
     return r->ramp != 0 && r->list.lanes[0].unasked >= r->ramp / 2;
 }
@@ -60,7 +60,7 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
 static int awaits_word_on_order(const struct receipts *r)
 {
     if (!sender_uses_bundles(r->ctx) || r->pauses->bulk_waits ||
-        r->cursor->lanes[0].count < sender_first_window(r->ctx))
+        r->cursor->lanes[0].count < first_window(r))
         return 0;
     return r->question.round_trip_us == 0 ||
            postbag__receipts_bundle_use(r, r->delivered_us) == BUNDLES_STRICT;
@@ -157,7 +157,6 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         sender_uses_bundles(r->ctx) && !postbag__receipts_have_room(r, 0, 0);
     if (is_answered)
         postbag__receipts_apply_answer(r, now_us);
-    postbag__receipts_limit_window(r, now_us);
     postbag__pace_step(r, now_us);
     if (may_adopt(r))
         err = postbag__receipts_adopt_options(r);

@@ -150,7 +150,7 @@ static int load_list(struct receipts *r, const int64_t *confirmed)
     for (int i = 0; i < POSTBAG__LANES; i++) {
         r->lanes[i].confirmed = r->lanes[i].read = confirmed[i];
         r->lanes[i].read_end = r->cursor->lanes[i].saved;
-        r->lanes[i].window = sender_first_window(r->ctx);
+        r->lanes[i].window = first_window(r);
         r->list.newest = greater(r->list.newest, confirmed[i]);
     }
     return postbag__receipt_list(&r->ctx->dest, owed, add_owed, r);
@@ -187,8 +187,8 @@ int postbag__receipts_load(struct receipts *r)
      * than max_bytes. */
     r->lane_bytes =
         limits.max_bytes != 0 ? limits.max_bytes / POSTBAG__LANES : UINT32_MAX;
-    r->unit_bytes = (uint32_t)lesser(
-        r->lane_bytes / sender_first_window(r->ctx) + 1, UNIT_BYTES);
+    r->unit_bytes =
+        (uint32_t)lesser(r->lane_bytes / first_window(r) + 1, UNIT_BYTES);
     if (err == POSTBAG_OK)
         err = load_list(r, confirmed);
     if (err == POSTBAG_OK)

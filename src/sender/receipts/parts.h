@@ -31,6 +31,17 @@ static inline uint16_t weight_of(const struct receipts *r, uint32_t bytes)
     return (uint16_t)lesser(weight, r->ctx->config->receipt_window);
 }
 
+/* Returns the window that a lane starts with.  With bundles, a backlog must earn the rest
+ * of receipt_window by quick answers.  Otherwise each gateway of a returning fleet would
+ * put all of it ahead of the others' alarms. */
+static inline uint32_t first_window(const struct receipts *r)
+{
+    enum { WITH_BUNDLES = 500 };
+
+    return (uint32_t)lesser(r->ctx->config->receipt_window,
+        sender_uses_bundles(r->ctx) ? WITH_BUNDLES : UINT32_MAX);
+}
+
 static inline int has_unread(const struct receipts *r, int lane)
 {
     return r->lanes[lane].read < r->lanes[lane].read_end;
@@ -86,11 +97,6 @@ int postbag__receipts_have_room(
  *   answers then say nothing about the present state of broker and back end. */
 void postbag__receipts_adapt_window(struct receipts *r, int lane,
     uint32_t confirmed, uint32_t lost, int has_earned);
-
-/* Ends the bulk's earned window if a receipt is late.  So more than the first window is
- * unconfirmed only among rows that were delivered close together, on which a resend
- * relies (resend_store.c). */
-void postbag__receipts_limit_window(struct receipts *r, int64_t now_us);
 
 /* ---- load.c ---- */
 

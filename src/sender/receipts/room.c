@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Limits each lane's unconfirmed rows to its receipt window. */
 #include "base/lesser.h"
-#include "outbox/receipt_options.h"
 #include "sender/receipts/parts.h"
 #include "sender/receipts/receipts.h"
 
@@ -34,7 +33,7 @@ int postbag__receipts_have_room(
            (may_fill || postbag__pace_allows(r, lane, used - sums->resting)) &&
            used - sums->resting < r->lanes[lane].window &&
            used < r->ctx->config->receipt_window &&
-           (used < sender_first_window(r->ctx) ||
+           (used < first_window(r) ||
                sums->bytes + r->flow->window.bytes < r->lane_bytes);
 }
 
@@ -62,21 +61,13 @@ void postbag__receipts_adapt_window(struct receipts *r, int lane,
     int64_t window = r->lanes[lane].window;
 
     if (r->list.lanes[lane].all == 0 && r->cursor->lanes[lane].count == 0)
-        window = sender_first_window(r->ctx);
+        window = first_window(r);
     if (lost > 0)
         window -= lesser(lost, window / 2);
-    else if (window < sender_first_window(r->ctx))
-        window =
-            lesser(window + (confirmed + 7) / 8, sender_first_window(r->ctx));
+    else if (window < first_window(r))
+        window = lesser(window + (confirmed + 7) / 8, first_window(r));
     else if (has_earned)
         window += confirmed;
     r->lanes[lane].window =
         (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
-}
-
-void postbag__receipts_limit_window(struct receipts *r, int64_t now_us)
-{
-    if (r->list.due_us < now_us - RECEIPT_LATE_S * INT64_C(1000000))
-        r->lanes[0].window =
-            (uint32_t)lesser(r->lanes[0].window, sender_first_window(r->ctx));
 }

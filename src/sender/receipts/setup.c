@@ -14,8 +14,7 @@ static struct receipt_options own_options(
     return (struct receipt_options){.rules = sender_rules(ctx, mqtt_version),
         .topic = ctx->config->receipt_topic,
         .receipt_s = ctx->config->receipt_s,
-        .window = ctx->config->receipt_window,
-        .first_window = sender_first_window(ctx)};
+        .window = ctx->config->receipt_window};
 }
 
 /* Switches receipts on in the database, and stores the receipt options.

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which messages travel in bundles, what a bundle carries, and how many bundles of a
  * key are in flight.  The rules are in docs/wire-format.md and docs/delivery.md. */
-#include "admin/resend_store.h"
 #include "bundles.h"
 
 #define CASE(name) CASE_OF(set_up_bundles, tear_down, struct bench *b, name)
@@ -381,61 +380,6 @@ CASE(test_backlog_earns_the_receipt_window_by_answers)
     consumer_answer(&b->r);
     relay_run_ms(&b->r, 100);
     assert_in_range(count_of("got"), 1490, 1500);
-}
-
-CASE(test_earned_window_ends_when_receipts_are_late)
-{
-    put_backlog(b);
-    relay_run_ms(bench_up(b), 100);
-    for (int i = 0; i < 2; i++) {
-        consumer_answer(&b->r);
-        relay_run_ms(&b->r, 100);
-    }
-    consumer.is_unresponsive = 1;
-    put_many(b, 1, "NULL");
-    serve_s(&b->r, 1);
-    assert_int_equal(count_of("got"), 2101);
-    serve_s(&b->r, 70);
-    put_many(b, 1, "NULL");
-    serve_s(&b->r, 1);
-    assert_int_equal(count_of("got"), 2101);
-}
-
-/* Delivers a backlog, and after each pause one more message.  The backup precedes the last
- * one.  Returns how many receipts a resend takes back. */
-static int64_t count_taken_back(struct bench *b, int pause_s)
-{
-    int64_t backup_ms = 0;
-
-    b->r.options.keep_rows = 10000;
-    put_backlog(b);
-    serve_s(bench_up(b), 10);
-    for (int i = 0; i < 2; i++) {
-        relay_run_ms(&b->r, 1000 * pause_s);
-        backup_ms = b->w.sim.wall_ms;
-        put_many(b, 1, "NULL");
-        serve_s(&b->r, 10);
-    }
-    assert_int_equal(unconfirmed(b), 0);
-    assert_ok(postbag__resend(&b->r.sender->ctx.dest, backup_ms));
-    return sql_get(b->w.t.app,
-        "SELECT 2102 - confirmed FROM outbox_receipt WHERE lane = 0");
-}
-
-CASE(test_resend_goes_back_only_the_first_window_on_a_quiet_day)
-{
-    assert_int_equal(count_taken_back(b, 700), 501);
-}
-
-CASE(test_resend_goes_back_further_just_after_a_backlog)
-{
-    assert_int_equal(count_taken_back(b, 500), 2102);
-}
-
-CASE(test_resend_goes_back_the_whole_window_without_bundles)
-{
-    b->r.options.bundle_topic = "";
-    assert_int_equal(count_taken_back(b, 700), 2102);
 }
 
 CASE(test_small_max_bytes_limits_only_the_earned_window)
