@@ -143,7 +143,7 @@ void postbag__bottleneck_step(struct bottleneck *b, const struct flow *f,
                      ? FLOW_LIMIT_NONE
                      : f->reached;
     b->is_link_full = !bulk_limit_allows(&f->bulk, &f->window) ||
-                      bulk_limit_ready_us(&f->bulk) > now_us;
+                      f->paced_us == bulk_limit_ready_us(&f->bulk);
     if (!is_full(b) || (b->began_us != 0 && now_us - b->began_us < PERIOD_US))
         return;
     if (b->began_us != 0)

@@ -21,7 +21,7 @@ struct bottleneck {
     int64_t stepped_us;
     uint32_t used;
     enum flow_limit reached;
-    int is_link_full; /* the bulk limit allows no further packet */
+    int is_link_full; /* the bulk limit or the spacing holds the next packet back */
 
     /* For how long in the period the window, the link, or either one was full. */
     int64_t window_full_us, link_full_us, full_us;

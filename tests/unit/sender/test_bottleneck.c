@@ -124,6 +124,20 @@ CASE(test_log_does_not_name_metered_to_a_gateway_with_bundles)
     assert_null(strstr(b->r.log, "--metered"));
 }
 
+CASE(test_log_names_a_link_that_spaced_bundles_fill)
+{
+    consumer.bundles = "2";
+    b->r.options.bundle_topic = "g/bundle";
+    b->r.options.batch_max = 500;
+    b->r.options.receipt_window = 8000;
+    (void)wire_up(b, SLOW);
+    for (int i = 0; i < 100; i++) {
+        wire_put(b, "g/t", 50, 100, 0);
+        wire_run_ms(b, 1000);
+    }
+    assert_non_null(strstr(b->r.log, "the link is full"));
+}
+
 CASE(test_log_is_silent_while_a_backlog_shrinks_on_a_full_link)
 {
     (void)wire_up(b, SLOW);

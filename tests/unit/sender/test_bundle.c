@@ -319,7 +319,7 @@ CASE(test_backlog_of_a_key_goes_in_small_bundles_after_a_minute)
     assert_string_equal(send_unanswered(b, 201), "B100");
 }
 
-/* This is a metered gateway's normal day.  Nothing can overtake such a bundle. */
+/* This is a metered gateway's normal day.  No waiting row can overtake the bundle. */
 CASE(test_old_answer_allows_one_large_bundle_with_all_keyed_rows)
 {
     b->r.options.batch_max = 200;
