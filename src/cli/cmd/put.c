@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The put command. */
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -279,6 +280,12 @@ static int put_line(
     return err;
 }
 
+static int fd_of(const struct source *s)
+{
+    assert(s->from != NULL);
+    return fileno(s->from);
+}
+
 /* Queue each input line as a message.  Lines that have arrived together are committed
  * together.  Blank lines are skipped, because an empty retained message would clear
  * its topic's retained value. */
@@ -288,14 +295,14 @@ static int put_lines(
     progress_begin("put");
     /* There is no progress bar if the input or the output is a terminal.  It would
      * disturb typing, and the printed ids already show progress. */
-    if (isatty(fileno(s->from)) || isatty(STDOUT_FILENO))
+    if (isatty(fd_of(s)) || isatty(STDOUT_FILENO))
         progress_end();
 
     struct import i = {.admin = a};
     struct text_file *f = &i.file;
     enum text_result result = TEXT_END;
 
-    *f = (struct text_file){.fd = fileno(s->from),
+    *f = (struct text_file){.fd = fd_of(s),
         .input = i.input,
         .input_size = sizeof(i.input),
         .line = payload_buffer,
