@@ -73,7 +73,6 @@ static int make_room(
     return POSTBAG_OK;
 }
 
-/* NOLINTBEGIN(clang-analyzer-security.ArrayBound): make_room has counted `s` */
 static const char *copy_text(struct texts *x, const MQTTLenString *s)
 {
     char *text = x->next;
@@ -85,7 +84,6 @@ static const char *copy_text(struct texts *x, const MQTTLenString *s)
     *x->next++ = '\0';
     return text;
 }
-/* NOLINTEND(clang-analyzer-security.ArrayBound) */
 
 static void take_property(
     struct postbag_frame *f, struct texts *x, const MQTTProperty *p)
