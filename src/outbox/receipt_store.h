@@ -152,6 +152,14 @@ POSTBAG_CHECK int postbag__receipt_is_replaced(
  * 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_was_taken_back(
     const struct dest *d, int lane, int64_t seq);
+/* Has the saved cursor passed at least `rows` later messages of the lane?  Returns 1, 0
+ * or an error.  The result is 0 if the log or outbox_acks does not keep the message. */
+POSTBAG_CHECK int postbag__receipt_is_overtaken(
+    const struct dest *d, int lane, int64_t seq, uint32_t rows);
+/* Records in outbox_late that the back end may have got the message `seq` as late as
+ * wall_ms.  The lane's saved cursor must be at or above `seq`. */
+POSTBAG_CHECK int postbag__receipt_note_late(
+    const struct dest *d, int lane, int64_t seq, int64_t wall_ms);
 /* Deletes the copy of the message `seq` from outbox_owed, if there is one. */
 POSTBAG_CHECK int postbag__receipt_forget(const struct dest *d, int64_t seq);
 /* Drops the unconfirmed message `seq`, and records in outbox_lost that the back

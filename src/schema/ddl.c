@@ -133,7 +133,8 @@ static const char outbox_tables[] =
     " PRIMARY KEY(dest, lane, upto)"
     ") STRICT, WITHOUT ROWID;"
 
-    /* Records the delivery of each row that had been held. */
+    /* Records the delivery of each row that had been held.  Of the rows that were
+     * confirmed late, it has the oldest of each save, with the time of that save. */
     "CREATE TABLE outbox_late("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, attempts INTEGER NOT NULL,"

@@ -61,6 +61,7 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
                                : came_too_early(r, slot, chain) ? RECEIPT_LOST
                                                                 : RECEIPT_SENT,
                       .is_owed = slot->is_held != 0,
+                      .is_delayed = slot->is_held && !slot->is_replay_copy,
                       .is_bundled = slot->is_bundle != 0,
                       .coalesces = slot->coalesces != 0});
 }
@@ -126,9 +127,30 @@ static uint32_t note_missing_again(
     return row->is_loaded ? 0 : row->weight;
 }
 
+/* Returns 1 if the back end may have got this row only after a whole receipt_window of later
+ * ones.  A backup can then lack it, although its first delivery is too old for the resend
+ * after a restore.  An earlier relay may have resent a loaded row, unless the row is
+ * unconfirmed only because its receipt was taken back.  An error counts as a yes. */
+static int is_late(const struct receipts *r, const struct receipt *row)
+{
+    const struct dest *d = &r->ctx->dest;
+    uint32_t window = r->ctx->config->receipt_window;
+
+    if (r->cursor->lanes[row->lane].saved - row->seq < window)
+        return 0;
+    return (row->is_delayed ||
+               (row->is_loaded && postbag__receipt_was_taken_back(
+                                      d, row->lane, row->seq) != 1)) &&
+           postbag__receipt_is_overtaken(d, row->lane, row->seq, window) != 0;
+}
+
 /* Returns the row's weight. */
 static uint32_t note_confirmed(struct receipts *r, struct receipt *row)
 {
+    int64_t *late = &r->lanes[row->lane].late;
+
+    if ((*late == 0 || row->seq < *late) && is_late(r, row))
+        *late = row->seq;
     if (row->is_bundled)
         strikes_clear(&r->lost_bundles);
     row->state = RECEIPT_DONE;

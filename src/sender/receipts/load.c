@@ -150,6 +150,7 @@ static int load_list(struct receipts *r, const int64_t *confirmed)
     for (int i = 0; i < POSTBAG__LANES; i++) {
         r->lanes[i].confirmed = r->lanes[i].read = confirmed[i];
         r->lanes[i].read_end = r->cursor->lanes[i].saved;
+        r->lanes[i].late = 0;
         r->lanes[i].window = first_window(r);
         r->list.newest = greater(r->list.newest, confirmed[i]);
     }

@@ -114,6 +114,10 @@ static int write_all(const struct receipts *r, int64_t *last_copied)
     if (err == POSTBAG_OK)
         err = copy_rows(r, last_copied);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        if (r->lanes[i].late != 0)
+            err = postbag__receipt_note_late(
+                &ctx->dest, i, r->lanes[i].late, wall_ms);
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (new_confirmed(r, i) > r->lanes[i].confirmed)
             err = postbag__receipt_save(&r->ctx->dest, i, new_confirmed(r, i));
     return err;
@@ -121,9 +125,11 @@ static int write_all(const struct receipts *r, int64_t *last_copied)
 
 static void note_saved(struct receipts *r, int64_t last_copied)
 {
-    for (int i = 0; i < POSTBAG__LANES; i++)
+    for (int i = 0; i < POSTBAG__LANES; i++) {
         if (new_confirmed(r, i) > r->lanes[i].confirmed)
             r->lanes[i].confirmed = new_confirmed(r, i);
+        r->lanes[i].late = 0;
+    }
     for (size_t i = 0; i < r->list.count; i++) {
         struct receipt *row = &r->list.rows[i];
 
