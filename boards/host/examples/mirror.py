@@ -91,8 +91,8 @@ class Source:
                  omitted: list[str], max_payload: int) -> None:
         self.db = db
         # In another case, the name would escape its stored --omit.
-        kind = self.query("SELECT wr FROM pragma_table_list(?1)"
-                          " WHERE name = ?1 AND type <> 'view'", table)
+        kind = self.query("SELECT wr FROM pragma_table_list(?)"
+                          " WHERE name = ? AND type <> 'view'", table, table)
         if not kind:
             raise Problem("no such table (case matters)")
         columns = self.query("SELECT name, pk FROM pragma_table_xinfo(?)"
@@ -340,9 +340,9 @@ class Series:
         """Forgets the hashes, in short transactions, and takes a new id."""
         self.save(key=None)
         while self.db.execute(
-                "DELETE FROM mirror_row WHERE table_id = ?1 AND key IN (SELECT"
-                " key FROM mirror_row WHERE table_id = ?1 LIMIT 4096)",
-                (self.state.id,)).rowcount:
+                "DELETE FROM mirror_row WHERE table_id = ? AND key IN (SELECT"
+                " key FROM mirror_row WHERE table_id = ? LIMIT 4096)",
+                (self.state.id, self.state.id)).rowcount:
             time.sleep(PAUSE_S)
         ids = [os.urandom(6).hex(), *self.state.series.split()[:3]]
         self.save(key="", series=" ".join(ids), number=0, slots=0,
