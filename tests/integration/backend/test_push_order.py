@@ -475,6 +475,59 @@ class Keys(Case):
         self.run_for(600)
         self.assertCountEqual(self.accepted, [n for n in range(200) if n % 10])
 
+    def stream(self, seconds, digits, period_s=1):
+        """Stores a message for each of these last digits in each period."""
+        began, count, stored = self.now, round(seconds / period_s), 0
+        while stored < count:
+            while stored < count and (
+                    due := began + stored * period_s) <= self.now:
+                stored += 1
+                self.store_keyed(numbers := [
+                    10 * stored + each for each in digits])
+                self.stored_at.update(dict.fromkeys(numbers, due))
+            self.run_for(0.0001, poll_s=0.25)
+
+    def test_second_failing_key_is_not_searched_for_after_each_retry(self):
+        # Each of the two timeouts is followed by a pause of the same length.
+        for failure, most_s in (BUSY, 10), (TIMEOUT, 4 * TIMEOUT_S + 5):
+            with self.subTest(failure.reason):
+                self.restart(500)
+                self.refuse([0, 1], failure)
+                self.store_keyed([0, 4, 1])
+                while not self.accepted:
+                    self.run_for(1, poll_s=1)
+                self.stream(500, [0, 1, 4])
+                self.assertLess(max(self.delays.get(each, 999)
+                                    for each in range(1504, 3500, 10)), most_s)
+                self.assert_in_order()
+
+    def test_array_that_times_out_behind_a_failing_message_is_not_halved(self):
+        self.restart(500)
+        self.store_keyed([0])
+        self.refuse([0], BROKEN)
+        self.stream(30, [4])
+        judge = self.judge
+        self.judge = lambda numbers: (
+            TIMEOUT if 1001 in numbers else judge(numbers))
+        self.store_keyed([*range(1001, 3000, 10), 3004])
+        self.run_for(4 * TIMEOUT_S + 5, poll_s=1)
+        self.assertIn(3004, self.accepted)
+
+    def test_failing_message_is_retried_while_another_key_keeps_arriving(self):
+        for failure, case in self.cases(BROKEN, REFUSED):
+            with case:
+                ends = self.now + (20 if failure is BROKEN else 999)
+
+                def judge(numbers):
+                    self.wait(0.2)
+                    return 0 in numbers and self.now < ends and failure
+                self.judge = judge
+                self.store_keyed([0, 10])
+                self.stream(45, [4], period_s=0.1)
+                self.assertIn(10, self.accepted)
+                self.assertEqual(self.dead(), [0] * (failure is REFUSED))
+                self.assert_in_order()
+
     def test_key_goes_on_after_a_dead_letter(self):
         for numbers in range(0, 100, 10), range(100):
             for failure, case in self.cases(REFUSED, BROKEN):

@@ -42,6 +42,7 @@ class Bypass:
         """Gives the failed lanes another chance, once all others had one."""
         if self._has_ended and self._failed:
             self._next, self._failed = self._start, set()
+            self._size.count = 1  # an array with them would fail again
         self._has_ended = False
 
     def post(self, entries: list[Entry]) -> Failure | None:
@@ -52,6 +53,8 @@ class Bypass:
             self._repeats += 1
             if not failure.means_later or self._repeats > REPEATS:
                 self._size.note_refused(len(entries))
+            if failure.is_timeout:  # halving would repeat the timeout
+                self._size.count = 1
             return failure
         self._next, self._repeats = entries[-1].number + 1, 0
         if failure:

@@ -67,6 +67,9 @@ class Head:
     failures: int = 1  # for this reason
     is_dead: bool = False
     due: float = 0  # of its next attempt
+    # Accepted probes may delay that attempt until this time. They cannot run
+    # during the pause after a slow failure, and so get as long again.
+    latest: float = 0
     counted: int = 0
     count_at: float = 0  # an earlier failure does not count
 
@@ -294,7 +297,7 @@ class Holds:
             hold.probes = PROBES * (hold.failures >= (
                 PROBE_SOON_AFTER if is_soon else SUSPECT_AFTER))
         self._wait(hold, 0 if is_soon and not hold.probes else wait_s)
-        head.due = hold.due
+        head.due, head.latest = hold.due, hold.due + self._channel.pause_s
         # The probes directly follow a quick failure of the head. So an
         # endpoint that returns almost always does so during a wait, and gets
         # the oldest message first.
@@ -440,7 +443,8 @@ class Holds:
     def _bypass(self, hold: Hold, probes: int,
                 failure: Failure | None) -> Failure | None:
         """Probes without changing the order of a lane. If the head must stay,
-        another probe follows each accepted one, and each refused array."""
+        another probe follows each accepted one, and each refused array, until
+        it is the head's turn."""
         head, channel = hold.head, self._channel
         for _ in range(probes):
             if not (entries := head.bypass.pick()):
@@ -448,10 +452,11 @@ class Holds:
             if (failure := head.bypass.post(entries)) and len(entries) == 1:
                 if channel.pause_s:
                     self._wait(hold, backoff_s(hold.failures))
+                    head.latest = hold.due + channel.pause_s
                 if failure.is_outage or channel.pause_s:
                     break
             elif head.bypass.lane or failure:
-                hold.probes = PROBES
+                hold.probes = PROBES * (time.monotonic() < head.latest)
                 self._soon_until = time.monotonic() + SOON_S
                 self._wait(hold, 0)
                 return failure
