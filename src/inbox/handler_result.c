@@ -254,7 +254,6 @@ int postbag__result_failed(
         return POSTBAG_OK;
     if (err == POSTBAG_OK) {
         h->open_attempt = 0;
-        h->retries += !dead;
         log_failure(h, row, o, dead);
         if (o->is_silent || strcmp(status_of(o), "expired") == 0)
             postbag__inbox_count_stale(

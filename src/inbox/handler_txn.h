@@ -64,7 +64,6 @@ struct handling {
      * also clear while the consumer's `slow` function runs, and after that has had
      * an effect outside the database, because the attempt must then count. */
     int64_t open_attempt;
-    uint32_t retries;      /* counts the attempts that ended in a retry */
     uint32_t max_attempts; /* of the current consumer */
     /* Set if two crashes in a row end a command of the current consumer. */
     int limits_crashes;

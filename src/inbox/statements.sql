@@ -122,13 +122,6 @@ FROM inbox AS i
 WHERE {may_run}
 AND arrival >= :start ORDER BY arrival LIMIT 1;
 
--- statement next_untried
--- After a failed attempt, this goes before the retries.  A reboot keeps the order of arrival.
-SELECT {columns}
-FROM inbox AS i
-WHERE {may_run}
-AND (attempts = 0 OR due_boot IS NOT :boot) ORDER BY arrival LIMIT 1;
-
 -- statement queue
 -- It has no row if the queue is short, or has commands that may become due unnoticed.
 SELECT (SELECT value FROM outbox_meta WHERE key = 'inbox_repairs') AS repairs,

@@ -3,7 +3,7 @@
  * The workers that run command handlers, each with its own database connection
  * and thread.  An action, and a consumer with a `slow` function, has its own
  * worker, so that it delays only its own commands.  All other consumers share one
- * worker, which takes their commands in the order of arrival, except for retries.
+ * worker, which takes their commands in the order of arrival.
  *
  * Use the pool from the thread that opened it.  Any thread may wake a worker.
  */

@@ -94,17 +94,6 @@ class Handlers:
         self.once(others=["a", "b", "idle"])
         self.assertEqual(self.effects(), ["c", *ids])
 
-    def test_failing_retries_and_new_commands_take_turns(self):
-        due = dict(attempts=1, due_boot=BOOT, due_ms=mono_ms())
-        self.store("throw", id="fails", **due)
-        self.store("ok", id="retry 1", **due)
-        self.store("ok", id="retry 2", **due)
-        self.store("ok", id="new 1", consumer="a")
-        self.store("ok", id="new 2")
-        self.once(others=["a"])
-        self.assertEqual(self.effects(),
-                         ["new 1", "retry 1", "retry 2", "new 2"])
-
     def test_attributes_and_large_integers_reach_the_handler_unchanged(self):
         attributes = dict(
             source="/cloud", content_type="text/plain", key="5",

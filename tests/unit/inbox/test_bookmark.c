@@ -14,14 +14,12 @@ static struct inbox_world *w;
 static struct bookmark bookmark;
 static const uint8_t boot[16] = {1};
 static struct inbox_now now;
-static int skips_retries; /* as a worker does after a failure */
 
 static int set_up(void **state)
 {
     (void)state;
     w = world_new();
     bookmark = (struct bookmark){0};
-    skips_retries = 0;
     return 0;
 }
 
@@ -49,14 +47,10 @@ static int64_t next(struct bookmark *with)
     int found;
 
     now = postbag__inbox_now(&w->port, boot);
-    struct inbox_now at = now;
-
-    if (skips_retries)
-        at.mono_ms = 0;
     if (with != NULL)
         assert_true(
-            postbag__bookmark_find(with, &w->t.db, "a", &at, &from) >= 0);
-    found = postbag__inbox_next(&w->t.db, &s, "a", from, &at, &row);
+            postbag__bookmark_find(with, &w->t.db, "a", &now, &from) >= 0);
+    found = postbag__inbox_next(&w->t.db, &s, "a", from, &now, &row);
     postbag__finish(&s);
     assert_true(found >= 0);
     return found ? row.arrival : 0;
@@ -91,11 +85,10 @@ static void repair_a_recent_one(void)
                        : postbag__inbox_discard(&w->t.db, &which, &at, &count));
 }
 
-static void compare_searches(int may_skip_retries)
+CASE(test_search_finds_the_same_command_with_and_without_a_bookmark)
 {
     block_a_key();
     for (int i = 0; i < 2000; i++) {
-        skips_retries = may_skip_retries && below(2);
         int64_t arrival = next(&bookmark);
 
         assert_int_equal(arrival, next(NULL));
@@ -112,16 +105,6 @@ static void compare_searches(int may_skip_retries)
             repair_a_recent_one();
         world_pass_ms(w, 1);
     }
-}
-
-CASE(test_search_finds_the_same_command_with_and_without_a_bookmark)
-{
-    compare_searches(0);
-}
-
-CASE(test_search_that_skips_retries_leaves_a_correct_bookmark)
-{
-    compare_searches(1);
 }
 
 CASE(test_command_is_unblocked_a_minute_after_plain_sql_deletes_its_predecessor)

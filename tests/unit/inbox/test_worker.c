@@ -104,66 +104,6 @@ CASE(test_command_that_waits_for_a_retry_does_not_block_another_consumer)
     assert_string_equal(other.ids, "2 ");
 }
 
-static void deliver_failing(struct inbox_world *w, int count)
-{
-    script.outcome = POSTBAG_RETRY;
-    for (int i = 0; i < count; i++) {
-        char id[12];
-
-        (void)snprintf(id, sizeof(id), "%d", i);
-        world_deliver(w, id, NULL);
-    }
-}
-
-/* Each attempt takes 30 ms, so retries are due before all commands have been tried. */
-CASE(test_new_command_waits_for_one_attempt_of_each_failing_one)
-{
-    deliver_failing(w, 100);
-    assert_ok(world_deliver_on(w, "cmd/b", "new", NULL, "go"));
-    while (other.ran == 0) {
-        assert_int_equal(world_run_one(w), 1);
-        world_pass_ms(w, 30);
-    }
-    assert_int_equal(script.ran, 100);
-    assert_int_equal(
-        temp_db_get(&w->t, "SELECT count(*) FROM inbox WHERE attempts = 1"),
-        101);
-}
-
-/* Lets `count` commands fail once, and waits until their retries are due. */
-static void fail_once(struct inbox_world *w, int count)
-{
-    deliver_failing(w, count);
-    while (world_run_one(w))
-        ;
-    world_pass_ms(w, WORLD_RETRY_BASE_MS);
-    script.ids[0] = '\0';
-}
-
-CASE(test_failing_retries_and_new_commands_take_turns)
-{
-    fail_once(w, 70);
-    assert_ok(world_deliver_on(w, "cmd/b", "x", NULL, "go"));
-    assert_ok(world_deliver_on(w, "cmd/b", "y", NULL, "go"));
-    for (int i = 0; i < 4; i++)
-        assert_int_equal(world_run_one(w), 1);
-    assert_string_equal(script.ids, "0 1 ");
-    assert_string_equal(other.ids, "x y ");
-    while (world_run_one(w))
-        ;
-    assert_int_equal(script.ran, 2 * 70);
-}
-
-CASE(test_retries_that_succeed_keep_their_place)
-{
-    fail_once(w, 3);
-    script.outcome = POSTBAG_DONE;
-    world_deliver(w, "new", NULL);
-    while (world_run_one(w))
-        ;
-    assert_string_equal(script.ids, "0 1 2 new ");
-}
-
 CASE(test_worker_alternates_between_consumers)
 {
     for (int i = 0; i < 4; i++) {
