@@ -212,6 +212,24 @@ static int check_compress(const struct engine_context *ctx)
         " without zlib (POSTBAG_WITH_ZLIB)");
 }
 
+/* With a wrong name in bundle_topic, nothing would be bundled, and only the bill would
+ * tell. */
+static int check_prefixes(const struct engine_context *ctx)
+{
+    const struct postbag_config *c = ctx->config;
+    const char *slash = strrchr(c->bundle_topic, '/');
+    int err = postbag__prefixes_check(c->topic_prefixes, &ctx->db->fault);
+
+    if (err != POSTBAG_OK || slash == NULL ||
+        postbag__prefixes_allow_some(c->topic_prefixes, c->bundle_topic,
+            (size_t)(slash + 1 - c->bundle_topic)))
+        return err;
+    return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+        "option bundle_topic %s would bundle no topic that topic_prefixes "
+        "allows",
+        c->bundle_topic);
+}
+
 int postbag__settings_check(
     struct settings *s, const struct engine_context *ctx)
 {
@@ -225,8 +243,7 @@ int postbag__settings_check(
     if (err == POSTBAG_OK)
         err = check_compress(ctx);
     if (err == POSTBAG_OK)
-        err = postbag__prefixes_check(
-            ctx->config->topic_prefixes, &ctx->db->fault);
+        err = check_prefixes(ctx);
     return err == POSTBAG_OK ? check_overflow(ctx) : err;
 }
 

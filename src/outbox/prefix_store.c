@@ -3,6 +3,7 @@
 #include "outbox/prefix_store.h"
 
 #include <assert.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -44,6 +45,20 @@ int postbag__prefixes_check(const char *prefixes, struct postbag_fault *why)
                           " beginnings of topics, without + or #");
 }
 
+int postbag__prefixes_allow_some(
+    const char *prefixes, const char *start, size_t len)
+{
+    const char *next;
+
+    for (const char *at = prefixes; at != NULL; at = next) {
+        size_t own = take_prefix(&at, &next);
+
+        if (strncmp(start, at, own < len ? own : len) == 0)
+            return 1;
+    }
+    return 0;
+}
+
 static void add(struct arena *sql, const char *text)
 {
     postbag__arena_append(sql, text, strlen(text));
@@ -78,15 +93,7 @@ static ptrdiff_t begin(struct arena *sql, const char *verb, const char *dest)
 
 static int has_prefix(const char *prefixes, const char *filter)
 {
-    const char *next;
-
-    for (const char *at = prefixes; at != NULL; at = next) {
-        size_t len = take_prefix(&at, &next);
-
-        if (strncmp(filter, at, len) == 0)
-            return 1;
-    }
-    return 0;
+    return postbag__prefixes_allow_some(prefixes, filter, SIZE_MAX);
 }
 
 /* Appends the condition that the new row is no reply on a topic that matches the

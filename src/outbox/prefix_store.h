@@ -11,11 +11,17 @@
 #ifndef POSTBAG_SRC_OUTBOX_PREFIX_STORE_H
 #define POSTBAG_SRC_OUTBOX_PREFIX_STORE_H
 
+#include <stddef.h>
+
 #include "db/db.h"
 
 /* Returns EINVAL unless `prefixes` is a valid value of the option. */
 POSTBAG_CHECK int postbag__prefixes_check(
     const char *prefixes, struct postbag_fault *why);
+/* Returns 1 if the valid value `prefixes` allows a topic that begins with the first
+ * `len` bytes of `start`. */
+int postbag__prefixes_allow_some(
+    const char *prefixes, const char *start, size_t len);
 /* Stores the rule in a transaction of its own, or removes it if `prefixes` is
  * empty.  `reply_topics` is a valid value of that option, or NULL.  Writes nothing if
  * nothing changes. */

@@ -82,6 +82,21 @@ CASE(test_bundle_topic_is_checked)
     assert_has(why.text, "bundle_topic needs batch_max");
 }
 
+CASE(test_bundle_topic_must_lie_above_an_allowed_topic)
+{
+    static const char *const right[] = {"g", "g/", "a/, g/data/"};
+    struct postbag_fault why;
+
+    b->r.options.topic_prefixes = "gw/, g1/";
+    assert_int_equal(relay_cannot_open(&b->r, &why), POSTBAG_EINVAL);
+    assert_has(why.text, "bundle_topic g/bundle");
+    for (size_t i = 0; i < sizeof(right) / sizeof(*right); i++) {
+        b->r.options.topic_prefixes = right[i];
+        assert_int_equal(relay_may_open(&b->r), POSTBAG_OK);
+        use_bundles(next_relay(b));
+    }
+}
+
 /* ---- what a bundle carries ---- */
 
 static char described[1024];
