@@ -6,6 +6,7 @@
  *
  * Any thread may call these functions.  Of two concurrent calls, the later rename wins.
  */
+#include <assert.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -50,6 +51,7 @@ static int write_all(int fd, const char *at, size_t len)
  * the owner and mode from that file to `fd`. */
 static int fill(int fd, const char *path, const void *buf, size_t len)
 {
+    assert(fd >= 0);
     struct stat old;
     int cause = write_all(fd, buf, len);
 

@@ -2,6 +2,7 @@
 /* See open_files.h. */
 #include "open_files.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,6 +39,7 @@ long postbag__linux_links(const struct descriptor *d)
 
 static void read_link(int folder, const char *link, char out[NAME_BYTES])
 {
+    assert(folder >= 0 || folder == AT_FDCWD);
     ssize_t len = readlinkat(folder, link, out, NAME_BYTES - 1);
 
     out[len < 0 ? 0 : len] = '\0';
