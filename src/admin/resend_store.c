@@ -18,7 +18,7 @@
  * We know only when the broker accepted a row.  Up to receipt_window rows may
  * still have been on their way to the back end at since_ms, for example if its
  * workers were stopped for the backup.  So the result goes that much further back.
- * If a row was confirmed even later, as after a loss, outbox_late has it or an older one. */
+ * If a resent row was confirmed even later, outbox_late has it or an older one. */
 static int find_start(
     const struct dest *d, int lane, int64_t since_ms, int64_t *upto)
 {

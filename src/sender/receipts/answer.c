@@ -129,8 +129,8 @@ static uint32_t note_missing_again(
 
 /* Returns 1 if the back end may have got this row only after a whole receipt_window of later
  * ones.  A backup can then lack it, although its first delivery is too old for the resend
- * after a restore.  An earlier relay may have resent a loaded row, unless the row is
- * unconfirmed only because its receipt was taken back.  An error counts as a yes. */
+ * after a restore.  An earlier relay may have resent a loaded row.  That is not assumed of
+ * one whose receipt was taken back, or it would hold for all.  An error counts as a yes. */
 static int is_late(const struct receipts *r, const struct receipt *row)
 {
     const struct dest *d = &r->ctx->dest;
