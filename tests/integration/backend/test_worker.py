@@ -25,6 +25,13 @@ from postbag_backend.mqtt.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
+# A stop has only a few seconds. On a busy CPU, a statement for each message
+# would use them up.
+NOTES = """
+def note(db, message):
+    with open("noted", "ab") as file:
+        file.write(message.payload)
+"""
 FORKS = """
 import concurrent.futures, multiprocessing, os, time
 from pathlib import Path
@@ -51,13 +58,15 @@ class Short(workers.Case):
         # which cannot delay PUBACKs, the worker commits each message alone, so
         # fewer messages suffice.
         count = 600 if CAN_DELAY_ACKS else 100
-        worker = self.worker(STORE)
+        Path("notes.py").write_text(NOTES)
+        worker = self.worker("--handler=notes:note")
         worker.pause()
         self.feed(*"x" * count)
         worker.signal(signal.SIGTERM)
         worker.resume()
         self.assertEqual(worker.popen.wait(rig.WAIT_S), 0)
-        self.assertEqual(self.count("effect"), count, worker.err())
+        self.assertEqual(self.count("postbag_id"), count, worker.err())
+        self.assertEqual(Path("noted").read_text(), "x" * count)
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
 
