@@ -432,8 +432,21 @@ CASE(test_pause_keeps_the_receipt_window_and_bundles_small)
 
     consumer_answer(&b->r);
     relay_run_ms(&b->r, 1100);
-    assert_string_equal(packets_from(before), "B100");
+    assert_string_equal(packets_from(before), "B32");
     assert_int_equal(b->r.sender->receipts.lanes[0].window, 500);
+}
+
+CASE(test_returning_gateway_of_a_paced_fleet_begins_with_a_small_bundle)
+{
+    consumer.pause_ms = "0";
+    b->r.options.batch_max = 500;
+    get_an_answer(b);
+    fake_lose(b->r.out, POSTBAG_ELINK, 0);
+    put_many(b, 200, "NULL");
+    size_t before = packet_count;
+
+    relay_run_ms(&b->r, 3000);
+    assert_string_equal(packets_from(before), "B16");
 }
 
 CASE(test_question_is_retried_at_once_after_a_full_socket)
