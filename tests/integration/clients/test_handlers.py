@@ -94,6 +94,15 @@ class Handlers:
         self.once(others=["a", "b", "idle"])
         self.assertEqual(self.effects(), ["c", *ids])
 
+    def test_due_retry_goes_before_a_newer_command_of_any_consumer(self):
+        due = dict(attempts=1, due_boot=BOOT, due_ms=mono_ms())
+        self.store("throw", id="fails", **due)
+        self.store("ok", id="retry", **due)
+        self.store("ok", id="new 1", consumer="a")
+        self.store("ok", id="new 2")
+        self.once(others=["a"])
+        self.assertEqual(self.effects(), ["retry", "new 1", "new 2"])
+
     def test_attributes_and_large_integers_reach_the_handler_unchanged(self):
         attributes = dict(
             source="/cloud", content_type="text/plain", key="5",

@@ -8,6 +8,8 @@
 
 #include <pthread.h>
 
+#include "base/config.h"
+
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 
 /* ---- retry times ------------------------------------------------------ */
@@ -102,6 +104,71 @@ CASE(test_command_that_waits_for_a_retry_does_not_block_another_consumer)
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(world_run_one(w), 1);
     assert_string_equal(other.ids, "2 ");
+}
+
+CASE(test_due_retry_goes_before_a_newer_command_of_any_consumer)
+{
+    script.outcome = POSTBAG_RETRY;
+    world_deliver(w, "1", NULL);
+    world_deliver(w, "2", NULL);
+    while (world_run_one(w))
+        ;
+    world_pass_ms(w, WORLD_RETRY_BASE_MS);
+    assert_ok(world_deliver_on(w, "cmd/b", "3", NULL, "go"));
+    world_deliver(w, "4", NULL);
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(world_run_one(w), 1);
+    assert_string_equal(script.ids, "1 2 1 2 ");
+    assert_int_equal(world_run_one(w), 1);
+    assert_string_equal(other.ids, "3 ");
+}
+
+static int shortest_backoff(void *ctx, void *buf, size_t len)
+{
+    (void)ctx;
+    memset(buf, 0, len);
+    return POSTBAG_OK;
+}
+
+static void use_default_retries(struct inbox_world *w)
+{
+    const struct inbox_config c = {.db_path = w->t.path,
+        .port = &w->port,
+        .consumers = &w->consumers,
+        .shared = &w->shared,
+        .retry_base_ms = postbag__config_number("retry_base_ms"),
+        .retry_cap_ms = postbag__config_number("retry_cap_ms")};
+    struct postbag_fault why = {0};
+
+    postbag__worker_close(w->worker);
+    assert_ok(postbag__worker_open(&w->worker, &c, &why));
+}
+
+/*
+ * Only the growing backoff lets a new command past failing ones. One attempt of
+ * each takes 3 s here, and the shortest delays are 0.1 s, 0.2 s, 0.4 s and so on.
+ * No command can have a tenth attempt before 51 s, but nine of each take only 27 s.
+ */
+CASE(test_new_command_waits_for_at_most_nine_attempts_of_100_failing_ones)
+{
+    enum { FAILING = 100, ATTEMPT_MS = 30, MOST_ATTEMPTS = 9 };
+
+    use_default_retries(w);
+    w->port.random = shortest_backoff;
+    script.outcome = POSTBAG_RETRY;
+    for (int i = 0; i < FAILING; i++) {
+        char id[12];
+
+        (void)snprintf(id, sizeof(id), "%d", i);
+        world_deliver(w, id, NULL);
+    }
+    assert_ok(world_deliver_on(w, "cmd/b", "new", NULL, "go"));
+    while (other.ran == 0) {
+        assert_int_equal(world_run_one(w), 1);
+        assert_true(script.ran <= FAILING * MOST_ATTEMPTS);
+        world_pass_ms(w, ATTEMPT_MS);
+    }
+    assert_int_equal(in_state(w, "due"), FAILING);
 }
 
 CASE(test_worker_alternates_between_consumers)
