@@ -76,7 +76,6 @@ void postbag__pace_adapt(
     int64_t pause_ms = lesser(q->pause_ms, MAX_PAUSE_MS);
     int is_queue_long = q->waited_us + q->round_trip_us >= LONG_QUEUE_US;
 
-    r->takes_turns = 1;
     if (pause_ms > 0 &&
         (is_queue_long || (was_awaited && has_backlog(r, now_us)))) {
         int is_short = !is_queue_long && pause_ms < r->flow->bulk.trip_ms;
@@ -100,7 +99,6 @@ void postbag__pace_adapt(
 
 void postbag__pace_start(struct receipts *r)
 {
-    r->takes_turns = 0;
     if (r->ramp == RAMP_IDLE)
         r->ramp = RAMP_START;
 }

@@ -5,11 +5,11 @@
 #include "sender/receipts/receipts.h"
 
 enum { MIN_WINDOW = 4 };
-/* With bundles, a batch may exceed the ramp only up to these numbers of rows.  A returning
- * fleet puts the first from each gateway ahead of its alarms.  It still suffices for a reading
- * a minute during the wait of `setup --metered`.  After an answer, the gateways take turns,
- * and the second number keeps the back end busy during each. */
-enum { ROWS_AT_FIRST = 16, ROWS_IN_TURN = 32 };
+/* With bundles, a batch may exceed the ramp only up to this many rows.  A returning fleet
+ * puts that many from each gateway ahead of its alarms.  Our back end gives each turn the
+ * time for 20 messages, so with more, that queue would never shrink.  This still suffices
+ * for a reading a minute during the wait of `setup --metered`. */
+enum { BEYOND_RAMP = 16 };
 
 static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
 {
@@ -29,9 +29,8 @@ int postbag__receipts_have_room(
     const struct lane_receipts *sums = &r->list.lanes[lane];
     uint32_t used = sums->all + first_sends_in_flight(r, lane) + unsent;
     /* A batch that has begun may fill up, so that the ramp costs no packets. */
-    uint32_t rows = r->takes_turns ? ROWS_IN_TURN : ROWS_AT_FIRST;
     int may_fill =
-        unsent > 0 && (unsent < rows || !sender_uses_bundles(r->ctx));
+        unsent > 0 && (unsent < BEYOND_RAMP || !sender_uses_bundles(r->ctx));
 
     return !has_unread(r, lane) &&
            (may_fill || postbag__pace_allows(r, lane, used - sums->resting)) &&

@@ -432,7 +432,7 @@ CASE(test_pause_keeps_the_receipt_window_and_bundles_small)
 
     consumer_answer(&b->r);
     relay_run_ms(&b->r, 1100);
-    assert_string_equal(packets_from(before), "B32");
+    assert_string_equal(packets_from(before), "B16");
     assert_int_equal(b->r.sender->receipts.lanes[0].window, 500);
 }
 
