@@ -444,6 +444,42 @@ CASE(test_more_rows_restarts_and_small_steps_write_no_further_doubt)
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM writes"), 0);
 }
 
+/* Lets a job set the clock at each interval for a day, before a put by plain SQL.  Returns
+ * how often the relay has stored its doubts.  The crystal loses 4 s in that time. */
+static int64_t count_daily_writes(int64_t interval_ms, int64_t resolution_ms)
+{
+    int64_t jobs = 24 * HOUR_MS / interval_ms;
+
+    set_clock(0);
+    start_cut_off();
+    put_unchecked();
+    sql_run(world.d->t.app,
+        "CREATE TABLE writes(x); CREATE TRIGGER note AFTER INSERT"
+        " ON outbox_doubt WHEN NEW.n = 0 BEGIN INSERT INTO writes VALUES (1); "
+        "END");
+    for (int64_t i = 1; i <= jobs; i++) {
+        world.d->sim.mono_us += interval_ms * 1000;
+        world.true_start_ms = FIRST_BOOT_MS + 4000 * i / jobs;
+        set_clock(-(i * 617 % resolution_ms));
+        live_ms(1100);
+        (void)put_as(BY_SQL, "t", 0);
+        live_ms(1100);
+    }
+    return sql_get(world.d->t.app, "SELECT count(*) FROM writes");
+}
+
+CASE(test_hourly_ntpdate_costs_a_write_only_for_each_second_of_drift)
+{
+    (void)d;
+    assert_in_range(count_daily_writes(HOUR_MS, 1), 1, 4);
+}
+
+CASE(test_modem_time_in_whole_seconds_costs_no_more_writes)
+{
+    (void)d;
+    assert_in_range(count_daily_writes(HOUR_MS / 12, 1000), 1, 4);
+}
+
 int main(void)
 {
     return run_cases();
