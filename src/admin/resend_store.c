@@ -15,10 +15,10 @@
 /* Finds the seq up to which the lane stays confirmed, or leaves *upto unchanged if
  * no row does.
  *
- * We know only when the broker accepted a row.  Up to receipt_window rows may
- * still have been on their way to the back end at since_ms, for example if its
- * workers were stopped for the backup.  So the result goes that much further back.
- * If a resent row was confirmed even later, outbox_late has it or an older one. */
+ * We know only when the broker accepted a row.  Up to receipt_window rows that need a
+ * receipt may still have been on their way to the back end at since_ms, for example if
+ * its workers were stopped for the backup.  So the result goes that much further back.
+ * If a row was confirmed even later, outbox_late has it or an older one. */
 static int find_start(
     const struct dest *d, int lane, int64_t since_ms, int64_t *upto)
 {
@@ -31,16 +31,9 @@ static int find_start(
         SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(since_ms),
         SQL_INT(POSTBAG_CLOCK_IS_SET_MS), SQL_TO(&old));
 
-    if (err != POSTBAG_OK)
-        return err;
-    /* The literal "priority > 0" selects the index of urgent rows. */
-    return SQL_FIND(d->db,
-        "SELECT seq FROM outbox WHERE ?2 = 0 AND priority = 0 AND seq <= ?3"
-        " UNION ALL SELECT seq FROM outbox WHERE priority > 0"
-        " AND priority = ?2 AND seq <= ?3 ORDER BY 1 DESC LIMIT 1 OFFSET"
-        " ifnull((SELECT json_extract(value, '$.receipt_window')"
-        "  FROM outbox_meta WHERE key = '" META_RECEIPTS "' || ?1), 0)",
-        SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(old), SQL_TO(upto));
+    return err == POSTBAG_OK
+               ? postbag__receipt_before_window(d, lane, old, upto)
+               : err;
 }
 
 /* The stored seq stays below the rows that the cursor has passed without a receipt. */

@@ -177,6 +177,8 @@ static void count_gain(struct lane *l, const struct entry *e)
     l->gain.delivered += e->outcome == OUTCOME_DELIVERED;
     l->gain.passed += e->outcome == OUTCOME_PASSED;
     l->gain.dropped += is_dropped(e) || e->outcome == OUTCOME_REPLACED;
+    if (e->outcome != OUTCOME_DELIVERED && e->outcome != OUTCOME_PASSED)
+        l->skipped = e->seq;
     if (is_dropped(e))
         count_dropped(&l->gain, e);
     if (e->outcome == OUTCOME_REPLACED)

@@ -123,6 +123,8 @@ struct lane {
     int64_t begun;
     /* The log was searched for this lane's rows up to this seq. */
     int64_t scanned;
+    /* The newest row that this relay has dropped or held as the cursor passed it, or 0. */
+    int64_t skipped;
     struct lane_gain gain;
 };
 

@@ -126,6 +126,11 @@ POSTBAG_CHECK int postbag__receipt_list(const struct dest *d,
  * in outbox_owed.  Lists nothing if receipts are off. */
 POSTBAG_CHECK int postbag__receipt_list_all(const struct dest *d, int64_t after,
     int64_t upto, unconfirmed_fn *each, void *ctx);
+/* Goes back in the lane from the seq `upto`, over one stored receipt_window of the delivered
+ * rows that need a receipt.  Returns 1 and sets *seq to the delivered row before them.  Returns
+ * 0 if the log has none or no receipt options are stored, or an error. */
+POSTBAG_CHECK int postbag__receipt_before_window(
+    const struct dest *d, int lane, int64_t upto, int64_t *seq);
 /* Fills in the fields about receipts. */
 POSTBAG_CHECK int postbag__receipt_status(
     const struct dest *d, const struct moment *now, struct postbag_status *out);

@@ -130,14 +130,21 @@ static uint32_t note_missing_again(
 /* Returns 1 if the back end may have got this row only after a whole receipt_window of later
  * ones.  A backup can then lack it, although its first delivery is too old for the resend
  * after a restore.  An earlier relay may have resent a loaded row.  That is not assumed of
- * one whose receipt was taken back, or it would hold for all.  An error counts as a yes. */
+ * one whose receipt was taken back, or it would hold for all.  An error counts as a yes.
+ *
+ * Skipped rows take no place in the window, and outbox_lost may forget their seqs.  So before
+ * such a row, any row can be late.  The seqs alone decide that, since counting the later rows
+ * for each row of a backlog would take too long. */
 static int is_late(const struct receipts *r, const struct receipt *row)
 {
     const struct dest *d = &r->ctx->dest;
+    const struct lane *lane = &r->cursor->lanes[row->lane];
     uint32_t window = r->ctx->config->receipt_window;
 
-    if (r->cursor->lanes[row->lane].saved - row->seq < window)
+    if (lane->saved - row->seq < window)
         return 0;
+    if (lane->skipped > row->seq)
+        return postbag__receipt_is_overtaken(d, row->lane, row->seq, 0) != 0;
     return (row->is_delayed ||
                (row->is_loaded && postbag__receipt_was_taken_back(
                                       d, row->lane, row->seq) != 1)) &&
