@@ -666,6 +666,74 @@ class Keys(Case):
                 self.assertEqual((self.dead(), self.accepted),
                                  ([0], list(numbers[1:])))
 
+    def test_refusal_that_has_not_lasted_ends_the_quick_attempts(self):
+        first_at = {}
+
+        def judge(numbers):
+            age_s = self.now - first_at.setdefault(numbers[0], self.now)
+            lasts_s = {0: 999, 20: 0.0001, 30: 3}.get(numbers[0], 0)
+            return age_s < lasts_s and REFUSED
+        self.judge = judge
+        self.store_keyed(range(0, 50, 10))
+        self.run_for(60)
+        self.assertEqual((self.dead(), self.accepted), ([0], [10, 20, 30, 40]))
+
+    def test_other_key_does_not_wait_again_for_the_next_bad_message(self):
+        self.store_keyed([0, 10])
+        self.refuse([0, 10], BROKEN)
+        self.stream(800, [4], period_s=10)
+        self.assertEqual(self.dead(), [0])
+        self.assertLess(max(self.delays.get(each, 99)
+                            for each in range(54, 800, 10)), 1)
+
+    def store_mostly_bad_key(self):
+        """Returns the bad numbers and the good ones."""
+        self.store_keyed(numbers := range(0, 600, 10))
+        self.refuse(bad := sorted(random.Random(1).sample(numbers, 41)))
+        return bad, [each for each in numbers if each not in bad]
+
+    def test_mostly_bad_key_leaves_a_rate_limit_to_other_gateways(self):
+        for _, case in self.cases(REFUSED):
+            with case:
+                bad, _ = self.store_mostly_bad_key()
+                self.limit_rate(0.1)
+                self.assertLess(self.good_delay(120), 2)
+                self.assertLessEqual(set(self.dead()), set(bad))
+
+    def test_mostly_bad_key_goes_on_behind_a_rate_limit(self):
+        bad, good = self.store_mostly_bad_key()
+        self.limit_rate(1)
+        self.store_keyed([600])
+        self.run_for(9000, poll_s=5)
+        self.assertEqual((self.dead(), self.accepted), (bad, [*good, 600]))
+
+    def test_other_key_passes_a_failing_message_behind_a_rate_limit(self):
+        self.store_keyed([0])
+        self.refuse([0], BROKEN)
+        self.limit_rate(0.1)
+        self.stream(120, [4], period_s=2)
+        self.assertLess(max(self.delays.get(each, 99)
+                            for each in range(204, 600, 10)), 2)
+
+    def test_good_key_is_found_behind_keys_that_look_like_an_outage(self):
+        for failure, seconds in (BUSY, 90), (TIMEOUT, 800):
+            with self.subTest(failure.reason):
+                self.restart(1)
+                self.store_keyed(range(5))
+                self.refuse(range(4), failure)
+                self.run_for(seconds, poll_s=1)
+                self.assertEqual((self.accepted, self.dead()), ([4], []))
+
+    def test_failing_message_is_retried_while_later_ones_time_out(self):
+        self.store_keyed([0])
+        self.refuse([0], BROKEN)
+        self.stream(30, [4])
+        self.judge = lambda numbers: numbers[0] % 10 == 8 and TIMEOUT
+        for number in range(1008, 2008, 10):
+            self.store_keyed([number])
+            self.run_for(0.001, poll_s=10)
+        self.assertIn(0, self.accepted)
+
     def test_key_that_is_refused_entirely_builds_no_backlog(self):
         for failure, case in self.cases(REFUSED):
             with case:

@@ -13,12 +13,19 @@ from .size import Size
 PAGE_FACTOR, LARGEST_PAGE = 8, 512
 
 
+def may_be_limited(failure: Failure, reason: str) -> bool:
+    """Whether a rate limit may have answered, while the head fails for this
+    reason."""
+    return failure.means_later and failure.reason != reason
+
+
 class Bypass:
     """Goes through the messages after the head, oldest first. It skips the
     head's lane, and each lane in which a message has failed."""
 
-    def __init__(self, channel: Channel, head: Entry, batch: int) -> None:
-        self._channel = channel
+    def __init__(self, channel: Channel, head: Entry, reason: str,
+                 batch: int) -> None:
+        self._channel, self._reason = channel, reason
         self._gateway, self._start = head.message.gateway, head.number + 1
         self.lane = head.lane
         self.has_passed = False  # a message
@@ -26,7 +33,7 @@ class Bypass:
         self._has_ended = False
         self._failed: set[Lane | None] = set()
         self._size = Size(batch, 1)
-        self._repeats = 0  # arrays that have failed in a row
+        self.repeats = 0  # answers in a row that mean "later"
 
     def pick(self) -> list[Entry]:
         """The messages of the next request, if any."""
@@ -46,17 +53,22 @@ class Bypass:
         self._has_ended = False
 
     def post(self, entries: list[Entry]) -> Failure | None:
-        """Posts what `pick` has returned. A refused array is halved, unless a
-        rate limit is the likely cause."""
+        """Posts what `pick` has returned. A refused array is halved, and a
+        refused message ends its lane, unless a rate limit is the likely cause.
+        """
         failure = self._channel.post(entries, is_retry=True)
+        is_later = failure and failure.means_later
+        self.repeats = self.repeats + 1 if is_later else 0
+        is_repeated = 0 < self.repeats <= REPEATS
         if failure and len(entries) > 1:
-            self._repeats += 1
-            if not failure.means_later or self._repeats > REPEATS:
+            if not is_repeated:
                 self._size.note_refused(len(entries))
             if failure.is_timeout:  # halving would repeat the timeout
                 self._size.count = 1
             return failure
-        self._next, self._repeats = entries[-1].number + 1, 0
+        if failure and is_repeated and may_be_limited(failure, self._reason):
+            return failure
+        self._next, self.repeats = entries[-1].number + 1, 0
         if failure:
             self._failed.add(entries[0].lane)
             self._size.forget_limit()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Makes the sender's requests, and records what they show of the endpoint."""
 import logging
+import math
 import random
 import time
 from collections.abc import Callable
@@ -19,6 +20,7 @@ FREE_FAILURES = 16  # in a row, before refusals are paced as in an outage
 # After this many retryable failures of one request, such as HTTP 429 or 503,
 # another gateway's message tests whether the request itself is the cause.
 REPEATS = 3
+LIMITED_S = 10  # held gateways give way so long after a possible rate limit
 P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)
@@ -65,7 +67,14 @@ class Channel:
         self.spent_s = 0.0  # on the last failed request, with its Retry-After
         self.pause_s = 0.0  # after the last request; 0 unless it failed slowly
         self.slow_until = 0.0  # the end of the latest such pause
+        self.later_at = -math.inf  # of the last answer that means "later"
+        self._limited_until = 0.0
         self._unsent = 0  # requests in a row
+
+    @property
+    def is_limited(self) -> bool:
+        """Whether a rate limit may recently have refused a first attempt."""
+        return time.monotonic() < self._limited_until
 
     def post(self, entries: list[Entry],
              is_retry: bool = False) -> Failure | None:
@@ -88,6 +97,10 @@ class Channel:
             self._unsent += 1
             self.process.wait(backoff_s(self._unsent), failure.reason)
             raise NotSent
+        if failure.means_later:
+            self.later_at = time.monotonic()
+            if not is_retry:
+                self._limited_until = self.later_at + LIMITED_S
         if failure.retry_after_s:
             self.process.wait(failure.retry_after_s,
                               f"{failure.reason}, with Retry-After")

@@ -27,7 +27,7 @@ import time
 from dataclasses import dataclass, field
 
 from . import queue
-from .bypass import Bypass
+from .bypass import Bypass, may_be_limited
 from .channel import (FIRST_WAIT_S, FREE_FAILURES, REPEATS, Channel, Streak,
                       backoff_s)
 from .client import Failure
@@ -36,6 +36,7 @@ from .queue import Entry
 from .size import Size
 
 LONGEST_GAP_S = 8  # between two turns, while nothing is accepted
+LIMITED_GAP_S = 1  # after a turn that has used up a rate limit
 # The head is suspected after this many failures in a row. Probing begins
 # sooner for a while after a bad message, and is rare if it looks like an
 # outage.
@@ -65,6 +66,7 @@ class Head:
     swept: int  # Channel.accepted at that failure, or before the last sweep
     sweep_length: int = 1
     failures: int = 1  # for this reason
+    limited: int = 0  # answers in a row that may be from a rate limit
     is_dead: bool = False
     due: float = 0  # of its next attempt
     # Accepted probes may delay that attempt until this time. They cannot run
@@ -113,12 +115,6 @@ def _patience_s(failure: Failure) -> float:
     return SHORT_PATIENCE_S if failure.is_verdict else LONG_PATIENCE_S
 
 
-def _may_be_limited(failure: Failure, cause: Failure) -> bool:
-    """Whether a rate limit may have answered, which the head has used up with
-    the request that failed for `cause`."""
-    return failure.means_later and failure.reason != cause.reason
-
-
 class Holds:
     """The held gateways."""
 
@@ -151,7 +147,7 @@ class Holds:
     def _new_head(self, entry: Entry, failure: Failure) -> Head:
         accepted = self._channel.accepted
         return Head(entry.number, failure.reason, accepted,
-                    Bypass(self._channel, entry, self._batch),
+                    Bypass(self._channel, entry, failure.reason, self._batch),
                     time.monotonic(), accepted)
 
     def describe(self) -> str | None:
@@ -177,7 +173,8 @@ class Holds:
         for number, gateway in added:
             self._seen = max(self._seen, number)
             hold = self.gateways.get(gateway)
-            if hold and hold.due > now and hold.is_bypassed:
+            if (hold and not hold.probes and hold.head.due > now
+                    and hold.is_bypassed):
                 hold.probes = PROBES
                 hold.due = self._due = 0
 
@@ -217,6 +214,8 @@ class Holds:
         elif hold.streak is not None and entries[-1].number >= hold.last:
             return self._end_outage(hold), True
         else:
+            if hold.start == hold.head.number:  # so a refusal proves little
+                hold.verdict = None
             hold.size.note_accepted(len(entries))
             self._note_progress(hold)
             hold.reach, hold.credit = 1, 0
@@ -264,6 +263,14 @@ class Holds:
         if hold.was_overtaken(first) and failure.reason == hold.head.reason:
             self._postpone(hold, first, failure)
             return None
+        # A rate limit must not erase the failures for which a lane waits.
+        head = hold.head
+        if first.lane and first.number == head.number:
+            head.limited = may_be_limited(failure, head.reason) * (
+                head.limited + 1)
+            if 0 < head.limited <= REPEATS:
+                self._wait(hold, backoff_s(head.limited))
+                return failure
         return self._handle_head(hold, first, failure)
 
     def _handle_head(self, hold: Hold, entry: Entry,
@@ -273,8 +280,10 @@ class Holds:
                      backoff_s(hold.failures))
         head = hold.head
         if head.bypass.lane and not head.is_dead:
+            # Quick attempts would use up a rate limit.
             is_known = (failure.reason == hold.verdict
-                        and not self._channel.pause_s)
+                        and not self._channel.pause_s
+                        and time.monotonic() > self._channel.later_at + SOON_S)
             # It was refused before and after the endpoint accepted another.
             if is_known and self._channel.accepted > hold.refused.get(
                     entry.number, math.inf) and self._settle(hold, entry):
@@ -290,9 +299,9 @@ class Holds:
                 return None
         head.bypass.rewind()
         if hold.is_bypassed:
-            hold.probes = PROBES
+            hold.probes, hold.size.count = PROBES, 1
         elif failure.is_outage:
-            hold.probes = int(hold.failures % OUTAGE_PROBE_EVERY == 0)
+            hold.probes = PROBES * (hold.failures % OUTAGE_PROBE_EVERY == 0)
         else:
             hold.probes = PROBES * (hold.failures >= (
                 PROBE_SOON_AFTER if is_soon else SUSPECT_AFTER))
@@ -314,6 +323,7 @@ class Holds:
             if entry.number == head.number:
                 new.since, new.sweep_length = head.since, head.sweep_length
                 new.swept = head.swept
+            new.bypass.has_passed = head.is_dead and head.bypass.has_passed
             return math.inf
         head.failures += 1
         others_pass = channel.accepted > head.accepted and not channel.trouble
@@ -358,8 +368,9 @@ class Holds:
             return False
         length = POSTPONED_PER_PROBE if is_quick else head.sweep_length
         refused, posts = [(entry, failure)], 0
-        successors = head.bypass.successors(
-            not is_quick and channel.accepted == head.swept)
+        # While others are accepted, the head's own failures will count.
+        is_stalled = not is_quick and channel.accepted == head.swept
+        successors = head.bypass.successors(of_any_lane=is_stalled)
         head.swept = channel.accepted
         for posts, later in enumerate(itertools.islice(successors, length), 1):
             if posts == 1 and not is_quick:
@@ -367,14 +378,17 @@ class Holds:
                 if not channel.post([entry], is_retry=True):
                     return True
                 began = time.monotonic()
-            if not (again := self._post_successor(later, failure)):
+            if not (again := self._post_successor(later, failure) if is_stalled
+                    else channel.post([later], is_retry=True)):
                 for each, cause in refused:
                     if each.lane == later.lane:
                         self._give_up(hold, each, cause)
                 break
             if not has_lasted(again):
                 break
-            if _may_be_limited(again, failure):
+            if may_be_limited(again, failure.reason):
+                if not is_stalled:
+                    break
                 # A rate limit would now give the head the same answer.
                 if not (retried := channel.post([entry], is_retry=True)):
                     return True
@@ -401,10 +415,10 @@ class Holds:
             now >= until or self._channel.accepted > accepted)
 
     def _post_successor(self, entry: Entry, cause: Failure) -> Failure | None:
-        """Waits a little for a rate limit."""
+        """Waits a little for a rate limit, which delays all gateways."""
         for wait_s in RATE_LIMIT_WAITS_S:
             failure = self._channel.post([entry], is_retry=True)
-            if not (failure and _may_be_limited(failure, cause)):
+            if not (failure and may_be_limited(failure, cause.reason)):
                 return failure
             self._channel.process.wait(wait_s, failure.reason)
         return self._channel.post([entry], is_retry=True)
@@ -446,14 +460,12 @@ class Holds:
         another probe follows each accepted one, and each refused array, until
         it is the head's turn."""
         head, channel = hold.head, self._channel
-        for _ in range(probes):
+        for left in reversed(range(probes)):
             if not (entries := head.bypass.pick()):
                 break
             if (failure := head.bypass.post(entries)) and len(entries) == 1:
-                if channel.pause_s:
-                    self._wait(hold, backoff_s(hold.failures))
-                    head.latest = hold.due + channel.pause_s
                 if failure.is_outage or channel.pause_s:
+                    self._pause_probes(hold, left)
                     break
             elif head.bypass.lane or failure:
                 hold.probes = PROBES * (time.monotonic() < head.latest)
@@ -463,8 +475,19 @@ class Holds:
             else:
                 self._note_overtaken(hold, entries[-1])
                 return None
-        hold.due = max(hold.due, head.due)
+        if not hold.probes:
+            hold.due = max(hold.due, head.due)
         return failure
+
+    def _pause_probes(self, hold: Hold, left: int) -> None:
+        """Keeps the remaining probes for the next turn, unless other messages
+        compete for a rate limit."""
+        head, channel = hold.head, self._channel
+        if not channel.is_limited:
+            hold.probes = left + (head.bypass.repeats > 0)
+        self._wait(hold, backoff_s(max(head.bypass.repeats, 1)))
+        if channel.pause_s:
+            head.latest = hold.due + channel.pause_s
 
     def _note_overtaken(self, hold: Hold, probe: Entry) -> None:
         self._note_progress(hold)
@@ -497,5 +520,7 @@ class Holds:
         """Paces the turns of all gateways together."""
         if failure:
             free = 0 if failure.means_later else FREE_FAILURES
-            self._gap = time.monotonic(), backoff_s(self._streak.add() - free,
-                                                    LONGEST_GAP_S)
+            gap_s = backoff_s(self._streak.add() - free, LONGEST_GAP_S)
+            if self._channel.is_limited and not failure.means_later:
+                gap_s = max(gap_s, LIMITED_GAP_S)
+            self._gap = time.monotonic(), gap_s

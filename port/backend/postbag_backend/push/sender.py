@@ -43,6 +43,7 @@ class Sender:
         self._start = 0
         self._rescan_at = 0.0
         self._turn_at = 0.0  # of a held gateway, while the fleet has messages
+        self._has_waited = False  # for a rate limit, so the fleet goes first
         self._streak = Streak(channel)
         self._repeats = 0  # answers that mean "later" to the same request
         # If such answers may concern single messages, so many of them count as
@@ -71,9 +72,11 @@ class Sender:
 
     def _take_turn(self) -> bool:
         """Held gateways get at most half of the time, unless the others have
-        nothing to post."""
+        nothing to post. Nor do they take a request for which the others have
+        waited behind a rate limit."""
         began = time.monotonic()
-        if began < self._turn_at or not (hold := self._holds.next_due()):
+        if (began < self._turn_at or self._has_waited
+                or not (hold := self._holds.next_due())):
             return False
         ended, was_outage = self._holds.take_turn(hold, self._start)
         self._start = min([self._start, *(each.start for each in ended)])
@@ -87,6 +90,7 @@ class Sender:
 
     def _post_oldest(self) -> bool:
         """Returns False if only held gateways have messages."""
+        self._has_waited = False
         if not (entries := self._oldest()):
             return False
         if failure := self._post(entries):
@@ -154,7 +158,7 @@ class Sender:
     def _handle_later(self, entries: list[Entry], failure: Failure) -> None:
         """The cause is probably a rate limit or an outage, so the array keeps
         its size. Either would also refuse a test that follows directly."""
-        self._alone_until = 0
+        self._alone_until, self._has_waited = 0, self._repeats < REPEATS
         if self._repeats >= REPEATS:
             if (_has_one_gateway(entries)
                     or entries[0].message.gateway in self._tested):
