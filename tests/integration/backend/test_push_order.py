@@ -395,6 +395,19 @@ class Fleet(Case):
                 self.run_for(300)
                 self.assertCountEqual(self.accepted, range(1000))
 
+    def test_held_gateway_gets_its_share_of_a_rate_limit(self):
+        for failure in BUSY, Failure("HTTP 429", True, 1):
+            with self.subTest(failure.reason):
+                self.restart(1)
+                failures = [BROKEN]
+                self.judge = lambda _: failures and failures.pop()
+                self.limit_rate(0.1, failure)
+                self.store(range(5))
+                self.store(range(GOOD, GOOD + 500), among(50))
+                self.run_for(60)
+                self.assertEqual([n for n in self.accepted if n < GOOD],
+                                 list(range(5)))
+
     def test_retry_after_pauses_every_gateway(self):
         self.store(range(50), among(10))
         self.refuse(range(0, 50, 10), Failure("HTTP 429", True, 100))
@@ -678,6 +691,43 @@ class Keys(Case):
         self.run_for(60)
         self.assertEqual((self.dead(), self.accepted), ([0], [10, 20, 30, 40]))
 
+    def test_head_that_passes_a_repeated_attempt_ends_the_quick_attempts(self):
+        """After a dead letter, everything is refused for a while. Then 20
+        passes at some attempt, and 30 is refused for three more seconds."""
+        def judge(numbers):
+            number = numbers[0]
+            if 20 in self.accepted:
+                age_s = self.now - self.stored_at[20] - self.delays[20]
+                return number == 30 and age_s < 3 and REFUSED
+            if number == 20:
+                return next(attempts) < passes_at and REFUSED
+            return number not in (10, GOOD) and REFUSED
+        self.judge = judge
+        for has_other, passes_at in itertools.product((False, True),
+                                                      range(9, 17)):
+            with self.subTest(has_other=has_other, passes_at=passes_at):
+                self.restart(1)
+                attempts = itertools.count(1)
+                self.store_keyed(range(0, 50, 10))
+                while not self.accepted:
+                    self.run_for(0.0001)
+                self.run_for(0.1)
+                self.store([GOOD] * has_other, lambda _: "good")
+                self.run_for(120, poll_s=1)
+                self.assertEqual(self.dead(), [0])
+                self.assertEqual(self.accepted[-3:], [20, 30, 40])
+
+    def test_gateway_that_always_gets_503_is_not_taken_for_a_rate_limit(self):
+        self.store([GOOD], lambda _: "busy")
+        self.refuse([GOOD], BUSY)
+        self.run_for(100, poll_s=1)
+        bad, good = self.store_mostly_bad_key()
+        refuse = self.judge
+        self.judge = lambda each: BUSY if GOOD in each else refuse(each)
+        self.store_keyed([600])
+        self.run_for(90)
+        self.assertEqual((self.dead(), self.accepted), (bad, [*good, 600]))
+
     def test_other_key_does_not_wait_again_for_the_next_bad_message(self):
         self.store_keyed([0, 10])
         self.refuse([0, 10], BROKEN)
@@ -732,6 +782,15 @@ class Keys(Case):
         for number in range(1008, 2008, 10):
             self.store_keyed([number])
             self.run_for(0.001, poll_s=10)
+        self.assertIn(0, self.accepted)
+
+    def test_failing_message_is_retried_while_every_other_one_times_out(self):
+        self.store_keyed([0])
+        self.refuse([0], BROKEN)
+        self.stream(30, [4])
+        self.judge = lambda numbers: numbers[0] % 10 == 8 and TIMEOUT
+        self.store_keyed([n for n in range(1000, 1500) if n % 10 > 7])
+        self.run_for(300, poll_s=1)
         self.assertIn(0, self.accepted)
 
     def test_key_that_is_refused_entirely_builds_no_backlog(self):

@@ -13,12 +13,6 @@ from .size import Size
 PAGE_FACTOR, LARGEST_PAGE = 8, 512
 
 
-def may_be_limited(failure: Failure, reason: str) -> bool:
-    """Whether a rate limit may have answered, while the head fails for this
-    reason."""
-    return failure.means_later and failure.reason != reason
-
-
 class Bypass:
     """Goes through the messages after the head, oldest first. It skips the
     head's lane, and each lane in which a message has failed."""
@@ -33,7 +27,8 @@ class Bypass:
         self._has_ended = False
         self._failed: set[Lane | None] = set()
         self._size = Size(batch, 1)
-        self.repeats = 0  # answers in a row that mean "later"
+        # Answers in a row that mean "later", since it last moved on.
+        self.repeats = 0
 
     def pick(self) -> list[Entry]:
         """The messages of the next request, if any."""
@@ -66,7 +61,8 @@ class Bypass:
             if failure.is_timeout:  # halving would repeat the timeout
                 self._size.count = 1
             return failure
-        if failure and is_repeated and may_be_limited(failure, self._reason):
+        if (failure and self._channel.suspect_limit(failure, self._reason)
+                and is_repeated):
             return failure
         self._next, self.repeats = entries[-1].number + 1, 0
         if failure:

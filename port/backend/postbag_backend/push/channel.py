@@ -67,7 +67,7 @@ class Channel:
         self.spent_s = 0.0  # on the last failed request, with its Retry-After
         self.pause_s = 0.0  # after the last request; 0 unless it failed slowly
         self.slow_until = 0.0  # the end of the latest such pause
-        self.later_at = -math.inf  # of the last answer that means "later"
+        self.later_at = -math.inf  # when a rate limit may last have answered
         self._limited_until = 0.0
         self._unsent = 0  # requests in a row
 
@@ -97,10 +97,9 @@ class Channel:
             self._unsent += 1
             self.process.wait(backoff_s(self._unsent), failure.reason)
             raise NotSent
-        if failure.means_later:
+        if failure.means_later and not is_retry:
             self.later_at = time.monotonic()
-            if not is_retry:
-                self._limited_until = self.later_at + LIMITED_S
+            self._limited_until = self.later_at + LIMITED_S
         if failure.retry_after_s:
             self.process.wait(failure.retry_after_s,
                               f"{failure.reason}, with Retry-After")
@@ -109,6 +108,13 @@ class Channel:
             self.pause_s = min(PAUSE_FACTOR * self.spent_s, LONGEST_WAIT_S)
             self.slow_until = time.monotonic() + self.pause_s
         return failure
+
+    def suspect_limit(self, failure: Failure, reason: str) -> bool:
+        """Returns whether a rate limit may have answered a gateway whose head
+        fails for this reason. If so, it notes the time."""
+        if is_suspected := failure.means_later and failure.reason != reason:
+            self.later_at = time.monotonic()
+        return is_suspected
 
     def dead_letter(self, entry: Entry, error: str) -> None:
         """Takes the entry out of the queue, and logs that."""

@@ -16,8 +16,8 @@ wait for it. The gateway's other messages *bypass* it instead, and once one has
 passed, new ones do not wait for the head's backoff. If the head keeps failing,
 a *sweep* posts its successors in order. Once one is accepted, those before it
 in its lane must never be posted again, and so become dead letters.
-While the endpoint accepts nothing, a sweep takes in the other lanes too, since
-each may wait behind a bad message of its own.
+While the endpoint accepts nothing, a slow sweep takes in the other lanes too,
+since each may wait behind a bad message of its own.
 """
 import heapq
 import itertools
@@ -27,7 +27,7 @@ import time
 from dataclasses import dataclass, field
 
 from . import queue
-from .bypass import Bypass, may_be_limited
+from .bypass import Bypass
 from .channel import (FIRST_WAIT_S, FREE_FAILURES, REPEATS, Channel, Streak,
                       backoff_s)
 from .client import Failure
@@ -48,8 +48,9 @@ POSTPONED_PER_PROBE = 32  # limits the harm if the endpoint fails right then
 # A sweep follows after this time, of which the first is for a verdict. Sweeps
 # get little time, because an outage that ends during one causes dead letters.
 SHORT_PATIENCE_S, LONG_PATIENCE_S, SWEEP_SHARE = 15, 600, 0.01
-# A verdict that has ended the gateway's last head needs only so many attempts,
-# without waits. Otherwise a key with many bad messages would never catch up.
+# Without a rate limit, a verdict that has ended the gateway's last head needs
+# only so many attempts, with no waits, and then a quick sweep. Otherwise a key
+# with many bad messages would never catch up.
 QUICK_ATTEMPTS = 8
 RATE_LIMIT_WAITS_S = 1, 2  # before a sweep posts a successor again
 NAMED = 5  # gateways in a warning
@@ -92,6 +93,7 @@ class Hold:
     fails_alone: bool = False  # others were accepted between those failures
     due: float = 0
     is_slow: bool = False  # its last failure
+    has_waited: bool = False  # its last turn's last answer meant "later"
     probes: int = 0  # to make before the head is posted again
     reach: int = 1  # of the next probe
     credit: int = 0  # heads that may be postponed for the last accepted probe
@@ -105,6 +107,14 @@ class Hold:
         bypass = self.head.bypass
         return (self.head.number == self.start and bypass.has_passed
                 and bypass.lane is not None)
+
+    @property
+    def shares_pause(self) -> bool:
+        """Whether any slow failure delays its turn. A rate limit with
+        Retry-After renews that pause for as long as the fleet has a backlog,
+        so the first such answers are exempt."""
+        return self.is_slow and not (self.has_waited
+                                     and self.failures < REPEATS)
 
     def was_overtaken(self, entry: Entry) -> bool:
         """Whether an accepted probe allows this entry to be postponed."""
@@ -178,7 +188,7 @@ class Holds:
                 hold.probes = PROBES
                 hold.due = self._due = 0
 
-    def next_due(self) -> Hold | None:
+    def next_due(self, must_have_waited: bool) -> Hold | None:
         """The gateway whose turn it is. The turns alternate between the one
         that is most likely to pass, and the one that is closest to a probe."""
         now, (began, gap_s) = time.monotonic(), self._gap
@@ -186,21 +196,23 @@ class Holds:
             gap_s = min(gap_s, FIRST_WAIT_S)
         if now < max(self._due, began + gap_s):
             return None
-        times = [(max(each.due, each.is_slow * self._channel.slow_until), each)
-                 for each in self.gateways.values()]
+        times = [(max(each.due, each.shares_pause * self._channel.slow_until),
+                  each) for each in self.gateways.values()]
         self._due = min((due for due, _ in times), default=math.inf)
-        if now < self._due:
+        ready = [each for due, each in times
+                 if due <= now and (each.has_waited or not must_have_waited)]
+        if not ready:
             return None
         self._turns += 1
         sign = 1 if self._turns % 2 else -1
-        return min((each for due, each in times if due <= now),
-                   key=lambda each: (sign * each.failures, each.due))
+        return min(ready, key=lambda each: (sign * each.failures, each.due))
 
     def take_turn(self, hold: Hold, end: int) -> tuple[list[Hold], bool]:
         """Posts the gateway's oldest messages before the number `end`. Returns
         the holds that have ended, and whether an outage had caused them."""
+        hold.has_waited = False
         if hold.probes:
-            self._note_failed_turn(self._probe(hold))
+            self._note_failed_turn(hold, self._probe(hold))
             return [], False
         entries = self._channel.process.transact(
             False, queue.oldest_of, hold.gateway, hold.start,
@@ -209,17 +221,24 @@ class Holds:
             return [self.gateways.pop(hold.gateway)], False
         hold.start = entries[0].number
         is_retry = hold.failures > 0 or hold.was_overtaken(entries[0])
-        if failure := self._channel.post(entries, is_retry):
-            self._note_failed_turn(self._handle(hold, entries, failure))
+        if failure := self._post_head(hold, entries, is_retry):
+            self._note_failed_turn(hold, self._handle(hold, entries, failure))
         elif hold.streak is not None and entries[-1].number >= hold.last:
             return self._end_outage(hold), True
         else:
-            if hold.start == hold.head.number:  # so a refusal proves little
-                hold.verdict = None
             hold.size.note_accepted(len(entries))
             self._note_progress(hold)
             hold.reach, hold.credit = 1, 0
         return [], False
+
+    def _post_head(self, hold: Hold, entries: list[Entry],
+                   is_retry: bool = True) -> Failure | None:
+        """Posts the gateway's oldest messages. If a head that has failed is
+        accepted, a refusal proves little, and so quick attempts end."""
+        failure = self._channel.post(entries, is_retry)
+        if not failure and entries[0].number == hold.head.number:
+            hold.verdict = None
+        return failure
 
     def _end_outage(self, hold: Hold) -> list[Hold]:
         """The request for which this gateway was held has passed. The others
@@ -253,7 +272,7 @@ class Holds:
                 self._wait(hold, backoff_s(hold.failures))
                 return failure
             # A rate limit or an outage would refuse this request too.
-            if not (alone := self._channel.post([first], is_retry=True)):
+            if not (alone := self._post_head(hold, [first])):
                 hold.size.note_refused(count)
                 self._note_progress(hold)
                 return None
@@ -266,8 +285,8 @@ class Holds:
         # A rate limit must not erase the failures for which a lane waits.
         head = hold.head
         if first.lane and first.number == head.number:
-            head.limited = may_be_limited(failure, head.reason) * (
-                head.limited + 1)
+            head.limited = self._channel.suspect_limit(
+                failure, head.reason) * (head.limited + 1)
             if 0 < head.limited <= REPEATS:
                 self._wait(hold, backoff_s(head.limited))
                 return failure
@@ -307,7 +326,7 @@ class Holds:
                 PROBE_SOON_AFTER if is_soon else SUSPECT_AFTER))
         self._wait(hold, 0 if is_soon and not hold.probes else wait_s)
         head.due, head.latest = hold.due, hold.due + self._channel.pause_s
-        # The probes directly follow a quick failure of the head. So an
+        # The first probe directly follows a quick failure of the head. So an
         # endpoint that returns almost always does so during a wait, and gets
         # the oldest message first.
         if hold.probes and not hold.is_slow:
@@ -341,7 +360,7 @@ class Holds:
         """Makes the head's remaining quick attempts, since a recovering
         endpoint refuses some requests. Returns whether the head is gone."""
         for attempt in range(2, QUICK_ATTEMPTS + 1):
-            if not (failure := self._channel.post([entry], is_retry=True)):
+            if not (failure := self._post_head(hold, [entry])):
                 break
             if failure.reason != hold.verdict or self._channel.pause_s:
                 return False
@@ -375,7 +394,7 @@ class Holds:
         for posts, later in enumerate(itertools.islice(successors, length), 1):
             if posts == 1 and not is_quick:
                 # A returning endpoint may fail only its first request.
-                if not channel.post([entry], is_retry=True):
+                if not self._post_head(hold, [entry]):
                     return True
                 began = time.monotonic()
             if not (again := self._post_successor(later, failure) if is_stalled
@@ -386,11 +405,11 @@ class Holds:
                 break
             if not has_lasted(again):
                 break
-            if may_be_limited(again, failure.reason):
+            if channel.suspect_limit(again, failure.reason):
                 if not is_stalled:
                     break
                 # A rate limit would now give the head the same answer.
-                if not (retried := channel.post([entry], is_retry=True)):
+                if not (retried := self._post_head(hold, [entry])):
                     return True
                 if retried.reason == again.reason:
                     break
@@ -418,7 +437,8 @@ class Holds:
         """Waits a little for a rate limit, which delays all gateways."""
         for wait_s in RATE_LIMIT_WAITS_S:
             failure = self._channel.post([entry], is_retry=True)
-            if not (failure and may_be_limited(failure, cause.reason)):
+            if not (failure
+                    and self._channel.suspect_limit(failure, cause.reason)):
                 return failure
             self._channel.process.wait(wait_s, failure.reason)
         return self._channel.post([entry], is_retry=True)
@@ -487,7 +507,8 @@ class Holds:
             hold.probes = left + (head.bypass.repeats > 0)
         self._wait(hold, backoff_s(max(head.bypass.repeats, 1)))
         if channel.pause_s:
-            head.latest = hold.due + channel.pause_s
+            head.latest = max(head.latest, head.due + channel.spent_s
+                              + 2 * channel.pause_s)
 
     def _note_overtaken(self, hold: Hold, probe: Entry) -> None:
         self._note_progress(hold)
@@ -516,9 +537,10 @@ class Holds:
         hold.due = time.monotonic() + max(seconds, pause_s)
         self._due = min(self._due, hold.due)
 
-    def _note_failed_turn(self, failure: Failure | None) -> None:
+    def _note_failed_turn(self, hold: Hold, failure: Failure | None) -> None:
         """Paces the turns of all gateways together."""
         if failure:
+            hold.has_waited = failure.means_later
             free = 0 if failure.means_later else FREE_FAILURES
             gap_s = backoff_s(self._streak.add() - free, LONGEST_GAP_S)
             if self._channel.is_limited and not failure.means_later:

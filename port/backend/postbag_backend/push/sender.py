@@ -43,7 +43,7 @@ class Sender:
         self._start = 0
         self._rescan_at = 0.0
         self._turn_at = 0.0  # of a held gateway, while the fleet has messages
-        self._has_waited = False  # for a rate limit, so the fleet goes first
+        self._has_waited = False  # the fleet, for a rate limit
         self._streak = Streak(channel)
         self._repeats = 0  # answers that mean "later" to the same request
         # If such answers may concern single messages, so many of them count as
@@ -72,11 +72,11 @@ class Sender:
 
     def _take_turn(self) -> bool:
         """Held gateways get at most half of the time, unless the others have
-        nothing to post. Nor do they take a request for which the others have
-        waited behind a rate limit."""
+        nothing to post. If the others have waited behind a rate limit, only
+        a gateway that has waited too goes before them."""
         began = time.monotonic()
-        if (began < self._turn_at or self._has_waited
-                or not (hold := self._holds.next_due())):
+        if (began < self._turn_at
+                or not (hold := self._holds.next_due(self._has_waited))):
             return False
         ended, was_outage = self._holds.take_turn(hold, self._start)
         self._start = min([self._start, *(each.start for each in ended)])
